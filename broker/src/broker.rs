@@ -16,6 +16,7 @@ use crate::identity::Identity;
 use crate::lifecycle::Lifecycle;
 use crate::metrics::Metrics;
 use crate::partition::{ColdReads, Registry};
+use crate::replication::Throttles;
 
 /// One running broker.
 pub struct Broker {
@@ -28,6 +29,8 @@ pub struct Broker {
     pub partitions: Arc<Registry>,
     pub coordinator: Coordinator,
     pub fetch_sessions: FetchSessionCache,
+    /// Of replicas that are being moved.
+    pub throttles: Throttles,
     /// The threads that wait for the disk.
     pub cold_reads: Arc<ColdReads>,
     /// Bounds how many batches are inflated or compressed at the same time.

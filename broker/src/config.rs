@@ -9,6 +9,9 @@ mod admin_listener;
 mod listeners;
 mod memory;
 pub mod properties;
+mod providers;
+mod quorum;
+mod replication;
 mod roles;
 mod security;
 pub mod values;
@@ -21,6 +24,8 @@ use thiserror::Error;
 
 pub use listeners::{Listener, ListenerName};
 pub use properties::Properties;
+pub use quorum::{Address, QuorumSettings};
+pub use replication::ReplicationConfig;
 use values::{boolean, list, number, text};
 
 /// Why a configuration is refused. Each is one sentence for the person at the terminal.
@@ -89,6 +94,18 @@ pub struct GroupConfig {
     pub offsets_retention_check_interval_ms: i64,
 }
 
+impl GroupConfig {
+    /// The settings that `__consumer_offsets` is created with.
+    pub fn offsets_topic_configs(&self) -> [(String, String); 3] {
+        [
+            ("cleanup.policy", "compact".to_owned()),
+            ("compression.type", "producer".to_owned()),
+            ("segment.bytes", self.offsets_topic_segment_bytes.to_string()),
+        ]
+        .map(|(name, value)| (name.to_owned(), value))
+    }
+}
+
 /// What a topic gets that does not say otherwise, beside the synonyms of topic keys.
 #[derive(Debug, Clone)]
 pub struct TopicCreationConfig {
@@ -149,6 +166,9 @@ pub struct BrokerConfig {
     pub rack: Option<String>,
     pub data_dir: PathBuf,
     pub listeners: Vec<Listener>,
+    /// The listener by which brokers fetch from each other.
+    pub inter_broker_listener: ListenerName,
+    pub quorum: QuorumSettings,
     /// `host:port` of each admin HTTP socket.
     pub admin_listeners: Vec<String>,
     pub network: NetworkConfig,
@@ -157,6 +177,7 @@ pub struct BrokerConfig {
     pub topics: TopicCreationConfig,
     pub group: GroupConfig,
     pub log_dir: LogDirConfig,
+    pub replication: ReplicationConfig,
     pub cold_reads: ColdReadConfig,
     /// At most this many consumer-group series are exported.
     pub lag_series_max: usize,
@@ -182,6 +203,7 @@ impl BrokerConfig {
             properties = properties::parse(&String::from_utf8_lossy(&bytes));
         }
         properties.extend(sources.overrides.iter().cloned());
+        providers::resolve(&mut properties, &|name| std::env::var(name).ok())?;
         let hostname = rustix::system::uname().nodename().to_string_lossy().into_owned();
         let mut config = BrokerConfig::from_properties(properties, sources.file.is_some(), &hostname)?;
         if let Some(data_dir) = &sources.data_dir {
@@ -203,14 +225,17 @@ impl BrokerConfig {
             false => ("PLAINTEXT://127.0.0.1:9092", "http://127.0.0.1:9644"),
         };
         let node_id = roles::node_id(&properties)?;
-        roles::require_combined(&properties, node_id)?;
+        roles::require_combined(&properties)?;
+        let listeners = listeners::resolve(&properties, default_listeners, hostname)?;
         let unknown_keys = properties.keys().filter(|key| !is_known(key)).cloned().collect();
         Ok(BrokerConfig {
             node_id,
             cluster_id: text(&properties, "cluster.id").map(str::to_owned),
             rack: text(&properties, "broker.rack").map(str::to_owned),
             data_dir: data_dir(&properties)?,
-            listeners: listeners::resolve(&properties, default_listeners, hostname)?,
+            quorum: quorum::settings(&properties, node_id, listeners.controller)?,
+            listeners: listeners.broker,
+            inter_broker_listener: listeners.inter_broker,
             admin_listeners: admin_listener::resolve(&properties, default_admin)?,
             network: network(&properties)?,
             fetch_max_bytes: number(&properties, "fetch.max.bytes", 57_671_680, 1024..=i32::MAX)?,
@@ -223,6 +248,7 @@ impl BrokerConfig {
             topics: topic_creation(&properties)?,
             group: group(&properties)?,
             log_dir: log_dir(&properties)?,
+            replication: ReplicationConfig::from_properties(&properties)?,
             cold_reads: cold_reads(&properties)?,
             lag_series_max: number(&properties, "metrics.lag.series.max", 50_000, 0..=10_000_000)?,
             file_hash: String::new(),
@@ -233,7 +259,8 @@ impl BrokerConfig {
 }
 
 /// Families of stock configuration files that have nothing to act on here.
-const ACCEPTED_PREFIXES: &[&str] = &["replica.", "group.consumer.", "group.share.", "share.coordinator."];
+const ACCEPTED_PREFIXES: &[&str] =
+    &["config.providers.", "replica.", "group.consumer.", "group.share.", "share.coordinator."];
 
 /// Whether a key needs no warning: it stands in THE table of keys, or nothing could follow from it.
 fn is_known(key: &str) -> bool {

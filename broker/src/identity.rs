@@ -1,15 +1,15 @@
 //! Who a data directory says we are: `meta.properties`, written at the first start and compared at every other.
 //!
 //! An empty directory formats itself. A directory of another cluster or node stops the start: serving it could mix two
-//! clusters' data. If the file is lost, or does not read back, it is written anew where everything that it says is
-//! known from elsewhere: the cluster's id from the configuration, node and directory from the metadata log; else the
-//! start stops (Kafka stops always). Called by `server.rs`.
+//! clusters' data. If the file is lost, or does not read back, it is written anew from its copy; without one, where
+//! everything that it says is known from elsewhere: the cluster's id from the configuration, node and directory from the
+//! metadata log; else the start stops (Kafka stops always). Called by `server.rs`.
 
 use std::io::Read;
 
 use logspine_cluster::metadata::CLUSTER_METADATA_TOPIC_NAME;
 use logspine_protocol::types::{BrokerId, TopicId};
-use logspine_storage::{LogDir, MetaProperties, StorageError, aside};
+use logspine_storage::{LogDir, StorageError, aside};
 use thiserror::Error;
 
 use crate::config::BrokerConfig;
@@ -18,12 +18,7 @@ use crate::kafka::metadata::KafkaMetadata;
 use crate::kafka::metadata_log::Tail;
 
 /// Cluster, node and directory; fixed while the process lives.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Identity {
-    pub cluster_id: String,
-    pub node_id: i32,
-    pub directory_id: TopicId,
-}
+pub use logspine_storage::MetaProperties as Identity;
 
 /// Why the directory is not ours.
 #[derive(Debug, Error)]
@@ -60,8 +55,8 @@ pub fn establish(log_dir: &LogDir, config: &BrokerConfig) -> Result<Identity, Id
         return Err(IdentityError::UnfinishedImport { directory });
     }
     let meta = match log_dir.meta_properties() {
-        Ok(Some(meta)) => meta,
-        Ok(None) if log_dir.contents()?.partitions.is_empty() => return format(log_dir, config, directory),
+        Ok(Some(meta)) => keep_copy(log_dir, meta),
+        Ok(None) if is_blank(log_dir)? => return format(log_dir, config, directory),
         Ok(None) => {
             let meta = recall(log_dir, config, &directory, "there is no meta.properties")?;
             log_dir.write_meta_properties(&meta)?;
@@ -83,7 +78,22 @@ pub fn establish(log_dir: &LogDir, config: &BrokerConfig) -> Result<Identity, Id
     if meta.node_id != config.node_id {
         return Err(IdentityError::OtherNode { directory, found: meta.node_id, wanted: config.node_id });
     }
-    Ok(Identity { cluster_id: meta.cluster_id, node_id: meta.node_id, directory_id: meta.directory_id })
+    Ok(meta)
+}
+
+/// Directories of earlier versions have no copy, and one may be lost as the file may. A disk that refuses it now is asked
+/// again by the next start.
+fn keep_copy(log_dir: &LogDir, meta: Identity) -> Identity {
+    if log_dir.meta_properties_copy().as_ref() != Some(&meta)
+        && let Err(error) = log_dir.write_meta_properties(&meta)
+    {
+        tracing::warn!("meta.properties has no copy: {error}");
+    }
+    meta
+}
+
+fn is_blank(log_dir: &LogDir) -> Result<bool, StorageError> {
+    Ok(log_dir.meta_properties_copy().is_none() && log_dir.contents()?.partitions.is_empty())
 }
 
 /// What `meta.properties` said, if it is known from elsewhere. The metadata log names the nodes that registered in it,
@@ -93,25 +103,29 @@ fn recall(
     config: &BrokerConfig,
     directory: &str,
     problem: &str,
-) -> Result<MetaProperties, IdentityError> {
+) -> Result<Identity, IdentityError> {
     let refuse = |advice: String| IdentityError::Unidentified {
         directory: directory.to_owned(),
         problem: problem.to_owned(),
         advice,
     };
+    if let Some(meta) = log_dir.meta_properties_copy() {
+        tracing::warn!(directory, problem, "meta.properties is written anew from its copy");
+        return Ok(meta);
+    }
     let unknown = "set cluster.id to its cluster's id, or restore that file from a copy";
     let cluster_id = config.cluster_id.clone().ok_or_else(|| refuse(unknown.to_owned()))?;
     let metadata_dir = log_dir.partition_path(CLUSTER_METADATA_TOPIC_NAME, 0);
     let metadata = KafkaMetadata::read(&metadata_dir, Tail::MayBeTorn)
         .map_err(|error| refuse(format!("its metadata log does not tell either ({error})")))?;
     let node_id = config.node_id;
-    let Some(directories) = metadata.brokers.get(&BrokerId(node_id)) else {
+    let Some(broker) = metadata.image.broker(BrokerId(node_id)) else {
         return Err(refuse(format!(
             "node {node_id} never registered in its metadata log; use the directory of this node"
         )));
     };
-    let directory_id = directories.first().copied().unwrap_or(TopicId::ZERO);
-    let meta = MetaProperties { cluster_id, node_id, directory_id };
+    let directory_id = broker.log_dirs.first().copied().unwrap_or(TopicId::ZERO);
+    let meta = Identity::new(cluster_id, node_id, directory_id);
     tracing::warn!(
         directory,
         problem,
@@ -128,10 +142,19 @@ fn format(log_dir: &LogDir, config: &BrokerConfig, directory: String) -> Result<
         None => random_id().map_err(IdentityError::Random)?.to_string(),
     };
     let directory_id = random_id().map_err(IdentityError::Random)?;
-    let meta = MetaProperties { cluster_id: cluster_id.clone(), node_id: config.node_id, directory_id };
+    let meta = Identity::new(cluster_id, config.node_id, directory_id);
     log_dir.write_meta_properties(&meta)?;
-    tracing::info!(%directory, %cluster_id, node_id = config.node_id, "formatted an empty data directory");
-    Ok(Identity { cluster_id, node_id: config.node_id, directory_id })
+    let Identity { cluster_id, node_id, .. } = &meta;
+    tracing::info!(%directory, %cluster_id, node_id, "formatted an empty data directory");
+    Ok(meta)
+}
+
+/// The node is somebody new to the metadata quorum from now on: what it promised there may be gone with its log.
+pub fn renounce_votes(log_dir: &LogDir, identity: &Identity) -> Result<Identity, IdentityError> {
+    let metadata_directory_id = random_id().map_err(IdentityError::Random)?;
+    let identity = Identity { metadata_directory_id, ..identity.clone() };
+    log_dir.write_meta_properties(&identity)?;
+    Ok(identity)
 }
 
 /// A random (version 4) UUID whose text does not start with a dash, as Kafka draws them.
@@ -155,11 +178,11 @@ mod tests {
 
     use super::*;
     use crate::config::{BrokerConfig, Properties, properties};
-    use logspine_cluster::metadata::{Input, RegisterBroker, Request, Settings};
+    use logspine_cluster::metadata::{Input, RegisterBroker, Request, Settings, supported_features};
     use logspine_cluster::quorum::QuorumConfig;
     use logspine_protocol::types::Offset;
     use logspine_replica::metadata_log::MetadataLog;
-    use logspine_replica::raft_log::OpenRaftLog;
+    use logspine_replica::raft_log::{OpenRaftLog, SNAPSHOT_INTERVAL_BYTES};
     use logspine_storage::RealDisk;
 
     fn config(text: &str) -> BrokerConfig {
@@ -209,22 +232,46 @@ mod tests {
                 data_dir: path.to_path_buf(),
                 recovery_point: Offset(0),
                 quorum: QuorumConfig::single(3),
+                snapshot_interval_bytes: SNAPSHOT_INTERVAL_BYTES,
                 now_ms: 0,
             },
             Settings::default(),
         )
         .unwrap();
-        log.advance().unwrap();
+        log.advance(&mut |_| {}).unwrap();
         let register = RegisterBroker {
             broker_id: BrokerId(3),
             incarnation_id: TopicId([1; 16]),
-            endpoints: Vec::new(),
-            rack: None,
             log_dirs: vec![identity.directory_id],
+            features: supported_features(),
+            ..RegisterBroker::default()
         };
         log.submit(0, Input { token: 1, request: Request::RegisterBroker(register) });
-        log.advance().unwrap();
+        log.advance(&mut |_| {}).unwrap();
         identity
+    }
+
+    #[test]
+    fn a_lost_or_unreadable_file_is_written_anew_from_its_copy() {
+        let dir = tempfile::tempdir().unwrap();
+        let first = establish(&open(dir.path()), &config("node.id=3")).unwrap();
+        let meta = dir.path().join("meta.properties");
+        std::fs::remove_file(&meta).unwrap();
+        assert_eq!(establish(&open(dir.path()), &config("node.id=3")).unwrap(), first);
+        std::fs::write(&meta, "rot").unwrap();
+        assert_eq!(establish(&open(dir.path()), &config("node.id=3")).unwrap(), first);
+        lose_copy(dir.path());
+        assert_eq!(establish(&open(dir.path()), &config("node.id=3")).unwrap(), first);
+        std::fs::remove_file(&meta).unwrap();
+        assert_eq!(
+            establish(&open(dir.path()), &config("node.id=3")).unwrap(),
+            first,
+            "the copy was renewed"
+        );
+    }
+
+    fn lose_copy(dir: &std::path::Path) {
+        std::fs::remove_file(dir.join("meta.properties.copy")).unwrap();
     }
 
     #[test]
@@ -234,6 +281,7 @@ mod tests {
         let meta = dir.path().join("meta.properties");
         for (number, rot) in ["", "\0\0\0\0", "#\nversion=1\nnode.id=3\n"].into_iter().enumerate() {
             std::fs::write(&meta, rot).unwrap();
+            lose_copy(dir.path());
             let refused = establish(&open(dir.path()), &config("node.id=3")).unwrap_err().to_string();
             assert!(refused.contains("set cluster.id") && !refused.contains('\n'), "{refused}");
             assert_eq!(std::fs::read_to_string(&meta).unwrap(), rot, "nothing is touched without the id");
@@ -244,6 +292,7 @@ mod tests {
             assert_eq!(establish(&open(dir.path()), &config("node.id=3")).unwrap(), first);
         }
         std::fs::remove_file(&meta).unwrap();
+        lose_copy(dir.path());
         assert_eq!(establish(&open(dir.path()), &config("cluster.id=c\nnode.id=3")).unwrap(), first);
     }
 
@@ -252,6 +301,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         registered(dir.path());
         std::fs::write(dir.path().join("meta.properties"), "rot").unwrap();
+        lose_copy(dir.path());
         let refused = establish(&open(dir.path()), &config("cluster.id=c\nnode.id=4")).unwrap_err();
         assert!(refused.to_string().contains("node 4 never registered"), "{refused}");
         assert_eq!(std::fs::read_to_string(dir.path().join("meta.properties")).unwrap(), "rot");

@@ -1,7 +1,8 @@
 //! Puts a broker together, in the order in which a start can fail cheaply, and runs it until it is told to stop.
 //!
 //! Sockets are bound first (a port in use stops the start before data is touched) but accept nothing yet; then
-//! the data directory is locked and identified, metadata is replayed, and the listeners open: each partition is served
+//! the data directory is locked and identified, the metadata quorum formed, joined or found again, metadata is replayed, and
+//! the listeners open: each partition is served
 //! as soon as its log is. With the last of them `/readyz` turns true. `/livez` answers from the beginning. Every failure
 //! is one sentence.
 
@@ -21,17 +22,21 @@ use crate::api::fetch::sessions::FetchSessionCache;
 use crate::broker::Broker;
 use crate::clock::{self, NotAllowed};
 use crate::config::BrokerConfig;
-use crate::controller::{self, ControllerThread, MetadataHandle, Started};
+use crate::controller::{self, ControllerThread, Heartbeat, Started};
 use crate::coordinator::Coordinator;
 use crate::identity::{self, Identity, IdentityError};
 use crate::lifecycle::{Lifecycle, State};
+use crate::membership::{self, Found, MembershipError};
 use crate::metrics::{Metrics, NetworkThreads};
 use crate::net::{BindError, Listeners, Workers};
 use crate::partition::{
     Checkpoints, Cleaner, ColdReads, Committer, CommitterThread, DiskHealth, Housekeeping, Recovery,
     Registry, Scrubber,
 };
+use crate::peers::BoundPeers;
+use crate::replication::{Replication, Throttles};
 use crate::shutdown;
+use crate::standing::Standing;
 
 /// Why a broker does not start.
 #[derive(Debug, Error)]
@@ -47,6 +52,8 @@ pub enum StartError {
     #[error(transparent)]
     Storage(#[from] StorageError),
     #[error(transparent)]
+    Membership(#[from] MembershipError),
+    #[error(transparent)]
     Metadata(#[from] controller::StartError),
     #[error("cannot start a thread: {0}")]
     Thread(std::io::Error),
@@ -60,6 +67,7 @@ pub enum StartError {
 pub struct Running {
     pub broker: Arc<Broker>,
     pub controller: ControllerThread,
+    pub heartbeat: Heartbeat,
     pub recovery: Recovery,
     pub cleaner: Cleaner,
     pub housekeeping: Housekeeping,
@@ -69,15 +77,14 @@ pub struct Running {
     pub log_dir: Arc<LogDir>,
 }
 
-/// The parts that exist before the broker does.
-struct Opened {
+/// The data directory, before anything is known of the cluster.
+struct Prepared {
     identity: Identity,
-    metadata: MetadataHandle,
     partitions: Arc<Registry>,
-    controller: ControllerThread,
-    recovery: Recovery,
     committer: CommitterThread,
     log_dir: Arc<LogDir>,
+    /// Of the last registration, if its process stopped cleanly.
+    previous_broker_epoch: Option<i64>,
 }
 
 /// So long the listeners wait for the last log. Behind it clients are told to try again, which costs them a backoff of
@@ -88,24 +95,29 @@ const OPENING_GRACE: Duration = Duration::from_millis(200);
 pub async fn run(mut config: BrokerConfig) -> Result<(), StartError> {
     clock::establish()?;
     take_descriptors();
-    let signals = shutdown::Signals::listen().map_err(StartError::Signals)?;
+    let mut signals = shutdown::Signals::listen().map_err(StartError::Signals)?;
     let lifecycle = Arc::new(Lifecycle::new(clock::wall_ms()));
     let metrics = Arc::new(Metrics::new());
     warn_about(&config);
     let bound = Listeners::bind(&mut config.listeners, &config.network).await?;
+    let controllers = BoundPeers::bind(&mut config.quorum).await?;
     let config = Arc::new(config);
     let admin = AdminServer::start(Arc::clone(&config), Arc::clone(&lifecycle), Arc::clone(&metrics)).await?;
     lifecycle.advance(State::Recovering);
-    let opening = {
-        let (config, lifecycle, metrics) =
-            (Arc::clone(&config), Arc::clone(&lifecycle), Arc::clone(&metrics));
-        tokio::task::spawn_blocking(move || open(&config, &lifecycle, metrics))
+    let opening = open(&config, controllers, &lifecycle, Arc::clone(&metrics));
+    let (prepared, started) = tokio::select! {
+        opened = opening => opened?,
+        // Nothing is served yet, and everything that was promised is on disk.
+        name = signals.next() => {
+            info!("{name}: stopped before the start was over");
+            std::process::exit(0);
+        }
     };
-    let opened = opening.await.map_err(|_| StartError::Interrupted)??;
-    let running = assemble(Arc::clone(&config), opened, Arc::clone(&lifecycle), metrics)?;
+    let running = assemble(Arc::clone(&config), prepared, started, Arc::clone(&lifecycle), metrics)?;
     let broker = Arc::clone(&running.broker);
     admin.serve_broker(Arc::clone(&broker));
     tokio::spawn(follow_metadata(Arc::clone(&broker)));
+    let replication = Replication::start(&broker);
     // Few logs are open before a client could ask: none of them is then met half-way.
     let _ = tokio::time::timeout(OPENING_GRACE, running.recovery.finished()).await;
     let listening = bound.listen()?;
@@ -113,12 +125,12 @@ pub async fn run(mut config: BrokerConfig) -> Result<(), StartError> {
     let _ = broker.metrics.network_threads.set(NetworkThreads::new(workers.metrics(), Instant::now()));
     let serving = tokio::spawn(listening.serve(Arc::clone(&broker), Arc::clone(&workers)));
     tokio::spawn(become_ready(Arc::clone(&broker), running.recovery.finished()));
-    shutdown::wait_and_stop(signals, running, serving, admin).await;
+    shutdown::wait_and_stop(signals, running, replication, serving, admin).await;
     // Not earlier: tasks on them may belong to the coordinator.
     tokio::task::spawn_blocking(move || drop(workers)).await.map_err(|_| StartError::Interrupted)
 }
 
-/// Once every log is open, or known to be offline.
+/// Once every log is open, or known to be offline, and in sync with its leader.
 async fn become_ready(broker: Arc<Broker>, recovered: impl Future<Output = ()>) {
     let opening = broker.partitions.opening();
     if opening > 0 {
@@ -126,6 +138,13 @@ async fn become_ready(broker: Arc<Broker>, recovered: impl Future<Output = ()>) 
     }
     recovered.await;
     broker.coordinator.metadata_published();
+    let mut publications = broker.metadata.publications();
+    while !Standing::of(&broker.metadata.image(), broker.metadata.broker()).is_caught_up() {
+        // Ends with the controller.
+        if publications.changed().await.is_err() {
+            return;
+        }
+    }
     broker.lifecycle.advance(State::Running);
     info!(
         node_id = broker.node_id(),
@@ -150,22 +169,48 @@ fn warn_about(config: &BrokerConfig) {
     }
 }
 
-/// Everything that blocks: lock, identify, replay.
-fn open(
+/// Lock and identify the directory, find the cluster, replay its metadata. In a quorum of several nodes this takes until
+/// a majority of them is there.
+async fn open(
     config: &Arc<BrokerConfig>,
+    controllers: Option<BoundPeers>,
     lifecycle: &Arc<Lifecycle>,
     metrics: Arc<Metrics>,
-) -> Result<Opened, StartError> {
+) -> Result<(Prepared, Started), StartError> {
+    let prepared = {
+        let config = Arc::clone(config);
+        tokio::task::spawn_blocking(move || prepare(&config, metrics))
+    };
+    let mut prepared = prepared.await.map_err(|_| StartError::Interrupted)??;
+    let Found { quorum, inbound, cluster_id, acquaintances } =
+        membership::find(config, &prepared.identity, &prepared.log_dir, controllers).await?;
+    prepared.identity.cluster_id = cluster_id;
+    let start = controller::Start {
+        config: Arc::clone(config),
+        identity: prepared.identity.clone(),
+        quorum,
+        partitions: Arc::clone(&prepared.partitions),
+        lifecycle: Arc::clone(lifecycle),
+        inbound,
+        acquaintances,
+        previous_broker_epoch: prepared.previous_broker_epoch,
+    };
+    let started = tokio::task::spawn_blocking(move || controller::start(start));
+    Ok((prepared, started.await.map_err(|_| StartError::Interrupted)??))
+}
+
+fn prepare(config: &BrokerConfig, metrics: Arc<Metrics>) -> Result<Prepared, StartError> {
     let disk: Arc<dyn Disk> = Arc::new(RealDisk);
     let log_dir = Arc::new(LogDir::open(disk, &config.data_dir)?);
     // First: a disk that is full gives its reserve back for what a start has to write.
     let disk_health = Arc::new(DiskHealth::open(Arc::clone(&log_dir), config.log_dir.reserve_bytes));
     let identity = identity::establish(&log_dir, config)?;
+    let clean_shutdown = log_dir.take_clean_shutdown()?;
     let checkpoints = Checkpoints {
         recovery_points: log_dir.recovery_points()?,
         log_starts: log_dir.log_starts()?,
         high_watermarks: log_dir.high_watermarks()?,
-        is_clean: log_dir.take_clean_shutdown()?.is_some(),
+        is_clean: clean_shutdown.is_some(),
     };
     if !checkpoints.is_clean && !checkpoints.recovery_points.is_empty() {
         info!("the last stop was not clean; logs are recovered from their recovery points");
@@ -179,13 +224,8 @@ fn open(
         config.log_dir.producer_id_expiration_ms,
     );
     let partitions = Arc::new(registry.with_disk(disk_health));
-    let Started { metadata, controller, recovery } = controller::start(controller::Start {
-        config: Arc::clone(config),
-        identity: identity.clone(),
-        partitions: Arc::clone(&partitions),
-        lifecycle: Arc::clone(lifecycle),
-    })?;
-    Ok(Opened { identity, metadata, partitions, controller, recovery, committer, log_dir })
+    let previous_broker_epoch = clean_shutdown.map(|marker| marker.broker_epoch);
+    Ok(Prepared { identity, partitions, committer, log_dir, previous_broker_epoch })
 }
 
 /// Tells the coordinator after every publication; ends with the controller.
@@ -198,11 +238,13 @@ async fn follow_metadata(broker: Arc<Broker>) {
 
 fn assemble(
     config: Arc<BrokerConfig>,
-    opened: Opened,
+    prepared: Prepared,
+    started: Started,
     lifecycle: Arc<Lifecycle>,
     metrics: Arc<Metrics>,
 ) -> Result<Running, StartError> {
-    let Opened { identity, metadata, partitions, controller, recovery, committer, log_dir } = opened;
+    let Prepared { identity, partitions, committer, log_dir, .. } = prepared;
+    let Started { metadata, controller, heartbeat, recovery } = started;
     let cleaner = Cleaner::start(Arc::clone(&partitions), &config.log_dir.cleaner, Arc::clone(&metrics))
         .map_err(StartError::Thread)?;
     let housekeeping =
@@ -215,6 +257,7 @@ fn assemble(
     let processors = std::thread::available_parallelism().map_or(1, usize::from);
     let broker = Arc::new(Broker {
         fetch_sessions: FetchSessionCache::new(config.fetch_session_slots),
+        throttles: Throttles::new(BrokerId(identity.node_id)),
         cold_reads,
         config,
         identity,
@@ -225,5 +268,15 @@ fn assemble(
         metrics,
         lifecycle,
     });
-    Ok(Running { broker, controller, recovery, cleaner, housekeeping, scrubber, committer, log_dir })
+    Ok(Running {
+        broker,
+        controller,
+        heartbeat,
+        recovery,
+        cleaner,
+        housekeeping,
+        scrubber,
+        committer,
+        log_dir,
+    })
 }

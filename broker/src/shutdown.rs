@@ -4,7 +4,7 @@
 //! the last flush round, close every log, write the checkpoints, and last the clean-shutdown marker, which is
 //! written only if every log closed well. A second signal ends the process at once, as a crash would.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use logspine_storage::CleanShutdown;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -14,10 +14,14 @@ use tracing::{error, info, warn};
 use crate::admin::AdminServer;
 use crate::lifecycle::State;
 use crate::partition::Scrubber;
+use crate::replication::Replication;
 use crate::server::Running;
 
 /// How long requests in flight may take. Kubernetes gives 30 s by default; the rest is for the disk.
 const GRACE: Duration = Duration::from_secs(15);
+
+/// How long the active controller may take to move leaders to other brokers, before this one stops serving.
+const RETIRED_WITHIN: Duration = Duration::from_secs(10);
 
 /// SIGTERM and SIGINT, caught from the first moment of the start.
 pub struct Signals {
@@ -46,6 +50,7 @@ impl Signals {
 pub async fn wait_and_stop(
     mut signals: Signals,
     running: Running,
+    replication: Replication,
     serving: JoinHandle<()>,
     admin: AdminServer,
 ) {
@@ -56,7 +61,10 @@ pub async fn wait_and_stop(
         error!("{name} again: ending at once");
         std::process::exit(1);
     });
+    let Running { heartbeat, .. } = &running;
+    heartbeat.retire(Instant::now() + RETIRED_WITHIN).await;
     running.broker.lifecycle.advance(State::Stopping);
+    replication.stop();
     // Before the grace period: who is parked in a group waits for others, not for us.
     running.broker.coordinator.stop();
     if tokio::time::timeout(GRACE, serving).await.is_err() {
@@ -71,8 +79,9 @@ pub async fn wait_and_stop(
 
 /// Everything that blocks.
 fn close(running: Running) {
-    let Running { broker, controller, recovery, cleaner, housekeeping, scrubber, committer, log_dir } =
+    let Running { broker, controller, recovery, cleaner, housekeeping, scrubber, committer, log_dir, .. } =
         running;
+    let broker_epoch = broker.metadata.broker_epoch();
     recovery.stop();
     broker.coordinator.stop();
     controller.stop();
@@ -86,7 +95,7 @@ fn close(running: Running) {
     };
     let written = log_dir
         .write_positions(|| positions)
-        .and_then(|()| log_dir.write_clean_shutdown(CleanShutdown { broker_epoch: -1 }));
+        .and_then(|()| log_dir.write_clean_shutdown(CleanShutdown { broker_epoch }));
     if let Err(error) = written {
         error!("the clean-shutdown marker is not written: {error}");
     }

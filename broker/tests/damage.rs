@@ -79,20 +79,3 @@ fn damage_below_the_recovery_point_is_served_around_and_never_cut() {
     assert_eq!(std::fs::metadata(&path).unwrap().len(), before, "nothing is cut");
     assert!(broker.log().contains("is damaged at byte"), "{}", broker.log());
 }
-
-#[test]
-fn a_metadata_log_that_cannot_be_read_stops_the_start_with_file_and_advice() {
-    let (mut broker, _client) = with_two_topics();
-    assert!(broker.stop().success());
-    let dir = broker.data_dir().join("__cluster_metadata-0");
-    let mut logs: Vec<PathBuf> = std::fs::read_dir(&dir)
-        .unwrap()
-        .map(|entry| entry.unwrap().path())
-        .filter(|path| path.extension().is_some_and(|extension| extension == "log"))
-        .collect();
-    logs.sort_by_key(|path| std::fs::metadata(path).unwrap().len());
-    overwrite(logs.last().unwrap(), 30, &[0xff; 8]);
-    let (status, said) = broker.run_to_end(broker.command());
-    assert!(!status.success(), "{said}");
-    assert!(said.contains("__cluster_metadata-0") && said.contains(".log"), "{said}");
-}

@@ -11,7 +11,11 @@ use std::collections::BTreeMap;
 
 use logspine::api::SERVED;
 use logspine_protocol::api_key::ApiKey;
+use logspine_protocol::messages::add_raft_voter::AddRaftVoterRequest;
 use logspine_protocol::messages::alter_configs::{self, AlterConfigsRequest};
+use logspine_protocol::messages::alter_partition_reassignments::{
+    AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
+};
 use logspine_protocol::messages::api_versions::ApiVersionsRequest;
 use logspine_protocol::messages::create_partitions::{CreatePartitionsRequest, CreatePartitionsTopic};
 use logspine_protocol::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
@@ -23,7 +27,9 @@ use logspine_protocol::messages::delete_topics::{DeleteTopicState, DeleteTopicsR
 use logspine_protocol::messages::describe_cluster::DescribeClusterRequest;
 use logspine_protocol::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use logspine_protocol::messages::describe_groups::DescribeGroupsRequest;
+use logspine_protocol::messages::describe_quorum::DescribeQuorumRequest;
 use logspine_protocol::messages::describe_topic_partitions::{DescribeTopicPartitionsRequest, TopicRequest};
+use logspine_protocol::messages::elect_leaders::ElectLeadersRequest;
 use logspine_protocol::messages::find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse};
 use logspine_protocol::messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
 use logspine_protocol::messages::incremental_alter_configs::{self, IncrementalAlterConfigsRequest};
@@ -42,7 +48,10 @@ use logspine_protocol::messages::offset_fetch::{
 use logspine_protocol::messages::offset_for_leader_epoch::{
     OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
 };
+use logspine_protocol::messages::remove_raft_voter::RemoveRaftVoterRequest;
 use logspine_protocol::messages::sync_group::SyncGroupRequest;
+use logspine_protocol::messages::unregister_broker::UnregisterBrokerRequest;
+use logspine_protocol::messages::update_features::{FeatureUpdateKey, UpdateFeaturesRequest};
 use logspine_protocol::types::TopicId;
 use logspine_protocol::wire::Message;
 use support::Broker;
@@ -65,7 +74,7 @@ fn row<'a>(key: ApiKey, version: i16, request: &impl Message<'a>, code: &'static
 }
 
 fn rows() -> Vec<Row> {
-    [records(), topics(), configs(), groups()].into_iter().flatten().collect()
+    [records(), topics(), configs(), groups(), replicas(), quorum()].into_iter().flatten().collect()
 }
 
 const UNKNOWN: &str = "UNKNOWN_TOPIC_OR_PARTITION";
@@ -187,6 +196,42 @@ fn configs() -> Vec<Row> {
             &IncrementalAlterConfigsRequest { resources: vec![change], validate_only: false },
             UNKNOWN,
         ),
+    ]
+}
+
+fn replicas() -> Vec<Row> {
+    let partitions = vec![ReassignablePartition { partition_index: 0, replicas: Some(vec![0]) }];
+    let topics = vec![ReassignableTopic { name: "no".into(), partitions }];
+    let reassign = AlterPartitionReassignmentsRequest { timeout_ms: 1000, topics, ..Default::default() };
+    let elect = ElectLeadersRequest { election_type: 9, timeout_ms: 1000, ..ElectLeadersRequest::default() };
+    vec![
+        row(ApiKey::AlterPartitionReassignments, 1, &reassign, UNKNOWN),
+        row(ApiKey::ElectLeaders, 2, &elect, "INVALID_REQUEST"),
+    ]
+}
+
+fn quorum() -> Vec<Row> {
+    let remove =
+        RemoveRaftVoterRequest { cluster_id: Some("no".into()), ..RemoveRaftVoterRequest::default() };
+    let feature = FeatureUpdateKey { feature: "no".into(), upgrade_type: 9, ..FeatureUpdateKey::default() };
+    let update =
+        UpdateFeaturesRequest { feature_updates: vec![feature], timeout_ms: 1000, validate_only: false };
+    vec![
+        row(ApiKey::DescribeQuorum, 2, &DescribeQuorumRequest::default(), UNKNOWN),
+        row(
+            ApiKey::AddRaftVoter,
+            1,
+            &AddRaftVoterRequest { cluster_id: None, ..AddRaftVoterRequest::default() },
+            "INVALID_REQUEST",
+        ),
+        row(ApiKey::RemoveRaftVoter, 0, &remove, "INCONSISTENT_CLUSTER_ID"),
+        row(
+            ApiKey::UnregisterBroker,
+            0,
+            &UnregisterBrokerRequest { broker_id: 9 },
+            "BROKER_ID_NOT_REGISTERED",
+        ),
+        row(ApiKey::UpdateFeatures, 2, &update, "INVALID_REQUEST"),
     ]
 }
 

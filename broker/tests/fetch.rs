@@ -8,10 +8,13 @@ use std::time::{Duration, Instant};
 
 use logspine_protocol::api_key::ApiKey;
 use logspine_protocol::error::ErrorCode;
-use logspine_protocol::messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic};
+use logspine_protocol::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
+use logspine_protocol::messages::fetch::{
+    FetchPartition, FetchRequest, FetchResponse, FetchTopic, ReplicaState,
+};
 use support::Broker;
 use support::calls::{FETCH, batch, create_topic, fetch, fetch_request, offsets, produce};
-use support::raw::RawClient;
+use support::raw::{RawClient, request_bytes};
 
 fn with_records(count: usize) -> (Broker, RawClient) {
     let broker = Broker::start(&[]);
@@ -101,7 +104,11 @@ fn a_long_poll_does_not_hold_up_a_stop() {
     let (mut broker, mut client) = with_records(0);
     let mut request = fetch_request("t", 0, 0, 1_000_000);
     request.max_wait_ms = 60_000;
-    client.send(&request, ApiKey::Fetch, FETCH, 1);
+    // Sent together, both are begun before the first is answered; without it the stop could overtake the fetch.
+    let first = request_bytes(&ApiVersionsRequest::default(), ApiKey::ApiVersions, 0, 0);
+    let second = request_bytes(&request, ApiKey::Fetch, FETCH, 1);
+    client.send_bytes(&[first, second].concat());
+    let _: ApiVersionsResponse<'_> = client.answer(ApiKey::ApiVersions, 0, 0);
     let begun = Instant::now();
     assert!(broker.stop().success());
     assert!(begun.elapsed() < Duration::from_secs(5), "{:?}", begun.elapsed());
@@ -150,6 +157,41 @@ fn an_incremental_session_names_only_what_changed() {
     fetch(&mut client, &session(opened.session_id, -1));
     let closed = fetch(&mut client, &session(opened.session_id, 3));
     assert_eq!(closed.error_code, ErrorCode::FetchSessionIdNotFound.code());
+}
+
+/// A position that counts moves the watermark and the in-sync set: only brokers have one.
+#[test]
+fn a_replica_is_believed_on_the_listener_between_brokers_only() {
+    let between = support::free_port();
+    let mut broker = Broker::prepared(&[]);
+    broker.reconfigure(&[
+        &format!("listeners=PLAINTEXT://127.0.0.1:{},BROKERS://127.0.0.1:{between}", broker.port),
+        "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT",
+        "inter.broker.listener.name=BROKERS",
+    ]);
+    broker.start_again();
+    let mut client = RawClient::connect(&broker.address());
+    create_topic(&mut client, "t", 1, &[]);
+    produce(&mut client, "t", 0, &batch(1_000, &["v"]));
+    let old = FetchRequest { replica_id: 0, ..fetch_request("t", 0, 0, 100) };
+    let mut new = FetchRequest { max_wait_ms: 0, ..FetchRequest::default() };
+    // A life of the broker that is still to come: one that is over would be refused for that.
+    new.replica_state = ReplicaState { replica_id: 0, replica_epoch: i64::MAX };
+    let ask = |client: &mut RawClient| {
+        [(&old, FETCH), (&new, 17)].map(|(request, version)| {
+            let response: FetchResponse<'_> = client.call(request, ApiKey::Fetch, version);
+            ErrorCode::from_code(response.error_code).unwrap()
+        })
+    };
+    assert_eq!(ask(&mut client), [ErrorCode::ClusterAuthorizationFailed; 2]);
+    let log = broker.log();
+    let told: Vec<_> = log.lines().filter(|line| line.contains("in the name of broker 0")).collect();
+    assert_eq!(told.len(), 1, "said once per connection: {told:?}");
+    assert!(told[0].contains("CLUSTER_AUTHORIZATION_FAILED") && told[0].contains("PLAINTEXT"), "{told:?}");
+    let mut peer = RawClient::connect(&format!("127.0.0.1:{between}"));
+    assert_eq!(ask(&mut peer), [ErrorCode::StaleBrokerEpoch, ErrorCode::None]);
+    // A consumer is one there, too.
+    assert_eq!(offsets(&fetch(&mut peer, &fetch_request("t", 0, 0, 100))), [(0, 0)]);
 }
 
 #[test]

@@ -4,14 +4,9 @@
 
 mod support;
 
-use logspine_protocol::api_key::ApiKey;
-use logspine_protocol::error::ErrorCode;
-use logspine_protocol::messages::find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse};
-use logspine_protocol::messages::offset_commit::{
-    OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic, OffsetCommitResponse,
-};
 use support::Broker;
 use support::calls::{batch, create_topic, fetch, fetch_request, produce};
+use support::groups::commit;
 use support::raw::RawClient;
 
 /// The value of a series, written as it stands in the page.
@@ -19,43 +14,6 @@ fn value(page: &str, series: &str) -> f64 {
     let line = page.lines().find(|line| line.strip_prefix(series).is_some_and(|rest| rest.starts_with(' ')));
     let line = line.unwrap_or_else(|| panic!("no series {series}"));
     line.rsplit(' ').next().unwrap().parse().unwrap()
-}
-
-fn commit(client: &mut RawClient, group: &str, offset: i64) {
-    // Creates the offsets topic; until it is there the coordinator is not.
-    loop {
-        let request = FindCoordinatorRequest { key: group.into(), ..FindCoordinatorRequest::default() };
-        let found: FindCoordinatorResponse<'_> = client.call(&request, ApiKey::FindCoordinator, 2);
-        match ErrorCode::from_code(found.error_code).unwrap() {
-            ErrorCode::None => break,
-            ErrorCode::CoordinatorNotAvailable => std::thread::yield_now(),
-            other => panic!("{other:?}"),
-        }
-    }
-    loop {
-        let partition = OffsetCommitRequestPartition {
-            partition_index: 0,
-            committed_offset: offset,
-            ..OffsetCommitRequestPartition::default()
-        };
-        let topic = OffsetCommitRequestTopic {
-            name: "t".into(),
-            partitions: vec![partition],
-            ..OffsetCommitRequestTopic::default()
-        };
-        let request = OffsetCommitRequest {
-            group_id: group.into(),
-            generation_id_or_member_epoch: -1,
-            topics: vec![topic],
-            ..OffsetCommitRequest::default()
-        };
-        let response: OffsetCommitResponse<'_> = client.call(&request, ApiKey::OffsetCommit, 8);
-        match ErrorCode::from_code(response.topics[0].partitions[0].error_code).unwrap() {
-            ErrorCode::None => return,
-            ErrorCode::CoordinatorLoadInProgress | ErrorCode::NotCoordinator => std::thread::yield_now(),
-            other => panic!("{other:?}"),
-        }
-    }
 }
 
 #[test]
@@ -71,7 +29,7 @@ fn offsets_sizes_lag_and_traffic_are_what_a_client_made_them() {
     produce(&mut client, "nowhere", 0, &bytes);
     // A group whose name needs every escape there is, without members.
     let group = "g\"\\\n";
-    commit(&mut client, group, 5);
+    commit(&mut client, group, "t", 5);
     let (code, page) = broker.http("/metrics").unwrap();
     assert_eq!(code, 200);
     let partition = "{topic=\"t\",partition=\"0\"}";

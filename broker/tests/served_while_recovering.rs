@@ -13,16 +13,10 @@ use std::process::Command;
 
 use logspine_protocol::api_key::ApiKey;
 use logspine_protocol::error::ErrorCode;
-use logspine_protocol::messages::find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse};
 use logspine_protocol::messages::metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponse};
-use logspine_protocol::messages::offset_commit::{
-    OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic, OffsetCommitResponse,
-};
-use logspine_protocol::messages::offset_fetch::{
-    OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopics, OffsetFetchResponse,
-};
 use support::Broker;
 use support::calls::{batch, create_topic, fetch, fetch_request, offsets, produce};
+use support::groups::{commit, committed, committed_once_loaded};
 use support::raw::RawClient;
 
 const EPOCHS: &str = "leader-epoch-checkpoint";
@@ -114,74 +108,18 @@ fn a_recovered_partition_is_served_while_another_still_recovers() {
     assert!(broker.stop().success());
 }
 
-fn commit(client: &mut RawClient, group: &str, offset: i64) {
-    let partition = OffsetCommitRequestPartition {
-        partition_index: 0,
-        committed_offset: offset,
-        ..OffsetCommitRequestPartition::default()
-    };
-    let topic = OffsetCommitRequestTopic {
-        name: "orders".into(),
-        partitions: vec![partition],
-        ..OffsetCommitRequestTopic::default()
-    };
-    let request = OffsetCommitRequest {
-        group_id: group.to_owned().into(),
-        topics: vec![topic],
-        ..OffsetCommitRequest::default()
-    };
-    loop {
-        let response: OffsetCommitResponse<'_> = client.call(&request, ApiKey::OffsetCommit, 8);
-        match code(response.topics[0].partitions[0].error_code) {
-            ErrorCode::None => return,
-            ErrorCode::CoordinatorLoadInProgress => std::thread::yield_now(),
-            other => panic!("{other:?}"),
-        }
-    }
-}
-
-/// The group's offset of partition 0, or why it is not known.
-fn committed(client: &mut RawClient, group: &str) -> Result<i64, ErrorCode> {
-    let topic = OffsetFetchRequestTopics {
-        name: "orders".into(),
-        partition_indexes: vec![0],
-        ..OffsetFetchRequestTopics::default()
-    };
-    let group = OffsetFetchRequestGroup {
-        group_id: group.to_owned().into(),
-        topics: Some(vec![topic]),
-        ..OffsetFetchRequestGroup::default()
-    };
-    let request = OffsetFetchRequest { groups: vec![group], ..OffsetFetchRequest::default() };
-    let response: OffsetFetchResponse<'_> = client.call(&request, ApiKey::OffsetFetch, 8);
-    match code(response.groups[0].error_code) {
-        ErrorCode::None => Ok(response.groups[0].topics[0].partitions[0].committed_offset),
-        error => Err(error),
-    }
-}
-
 #[test]
 fn a_group_whose_partition_still_recovers_is_told_that_it_loads() {
     let mut broker = Broker::start(&["offsets.topic.num.partitions=1"]);
     let mut client = RawClient::connect(&broker.address());
     create_topic(&mut client, "orders", 1, &[]);
-    let find =
-        FindCoordinatorRequest { coordinator_keys: vec!["g".into()], ..FindCoordinatorRequest::default() };
-    let found: FindCoordinatorResponse<'_> = client.call(&find, ApiKey::FindCoordinator, 4);
-    assert_eq!(code(found.coordinators[0].error_code), ErrorCode::None);
-    commit(&mut client, "g", 7);
+    commit(&mut client, "g", "orders", 7);
     broker.kill();
     let held = Held::hold(&broker, "__consumer_offsets-0");
     let mut client = start(&mut broker);
     assert_eq!(committed(&mut client, "g"), Err(ErrorCode::CoordinatorLoadInProgress));
     held.release();
     broker.wait_ready();
-    let offset = loop {
-        match committed(&mut client, "g") {
-            Err(ErrorCode::CoordinatorLoadInProgress) => std::thread::yield_now(),
-            known => break known,
-        }
-    };
-    assert_eq!(offset, Ok(7));
+    assert_eq!(committed_once_loaded(&mut client, "g"), 7);
     assert!(broker.stop().success());
 }

@@ -10,6 +10,7 @@ mod group_offsets;
 mod groups;
 mod offsets;
 mod records;
+mod replicas;
 mod topics;
 
 pub use cluster::{BrokerDescription, ClusterDescription};
@@ -17,6 +18,7 @@ pub use configs::{ConfigChange, ConfigEntry, ConfigOp, ConfigSource, Resource};
 pub use group_offsets::CommittedOffset;
 pub use groups::{GroupDescription, GroupListing, GroupMember};
 pub use offsets::{ListedOffset, OffsetSpec};
+pub use replicas::Reassignment;
 pub use topics::TopicRef;
 
 pub(crate) use group_offsets::{NAMED_TOPICS, check_committed, committed_offsets, topics_to_commit};

@@ -4,13 +4,14 @@
 //! and a correlation id that does not fit its head means the stream is lost. Two tasks own the two halves of
 //! the socket; a call that is dropped half-way therefore never tears a frame. Bounds: `max_in_flight` requests
 //! without an answer, `max_response_bytes` per answer, buffers that grow with the bytes received, and one time
-//! limit per request, after which the connection is given up since later answers could not be trusted.
+//! limit per request, after which the connection is given up since later answers could not be trusted. An answer's buffer
+//! may be given back for the next one: whoever copies megabytes without end then touches the same memory again.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
@@ -26,9 +27,13 @@ use crate::error::ClientError;
 use crate::negotiate::{ServedVersions, highest_stable};
 use crate::reply::{CORRELATION_ID_AT, Reply, encode_request};
 
-/// An open connection whose versions are agreed. Dropping it closes the socket.
+/// A larger buffer is not kept for the next answer.
+const SPARE_MAX_BYTES: usize = 16 << 20;
+
+/// An open connection to one broker whose versions are agreed. Dropping it closes the socket. `Client` keeps its own;
+/// this is for whoever talks to one broker and knows what to say.
 #[derive(Debug)]
-pub(crate) struct Connection {
+pub struct Connection {
     broker: Arc<str>,
     client_id: String,
     outgoing: mpsc::Sender<Outgoing>,
@@ -61,11 +66,13 @@ struct Waiting(Mutex<WaitingState>);
 struct WaitingState {
     queue: VecDeque<Expected>,
     closed: Option<Arc<str>>,
+    /// Of an answer that nobody reads any more.
+    spare: Vec<u8>,
 }
 
 impl Connection {
-    /// Connects and agrees on versions.
-    pub(crate) async fn open(address: &str, config: &ClientConfig) -> Result<Self, ClientError> {
+    /// Connects to `host:port` and agrees on versions.
+    pub async fn open(address: &str, config: &ClientConfig) -> Result<Self, ClientError> {
         let broker: Arc<str> = address.into();
         let refused = |source| ClientError::Connect { broker: broker.clone(), source: Arc::new(source) };
         let stream = timeout(config.connect_timeout, TcpStream::connect(address))
@@ -73,7 +80,16 @@ impl Connection {
             .unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into()))
             .map_err(refused)?;
         stream.set_nodelay(true).map_err(refused)?;
-        let mut connection = Self::over(stream, broker, config);
+        Self::open_on(stream, address, config).await
+    }
+
+    /// The same over a socket that is connected already, as whoever needs options of its own makes it.
+    pub async fn open_on(
+        stream: TcpStream,
+        address: &str,
+        config: &ClientConfig,
+    ) -> Result<Self, ClientError> {
+        let mut connection = Self::over(stream, address.into(), config);
         connection.served = connection.agree_on_versions(config.request_timeout).await?;
         Ok(connection)
     }
@@ -120,8 +136,8 @@ impl Connection {
         self.waiting.lock().closed.is_some()
     }
 
-    /// The version of `M` that `call` would use, for requests whose shape depends on it.
-    pub(crate) fn version_of<'a, M: Message<'a>>(&self, cap: i16) -> Result<i16, ClientError> {
+    /// The highest version of `M` that both sides know, up to `cap`: for requests whose shape depends on it.
+    pub fn version_of<'a, M: Message<'a>>(&self, cap: i16) -> Result<i16, ClientError> {
         self.served.pick::<M>(cap).ok_or_else(|| ClientError::NoCommonVersion {
             broker: self.broker.clone(),
             api: M::NAME,
@@ -140,8 +156,9 @@ impl Connection {
         self.call_at(request, self.version_of::<M>(i16::MAX)?, limit).await
     }
 
-    /// The same at a version that `version_of` returned.
-    pub(crate) async fn call_at<'a, M: Message<'a>>(
+    /// The same at a version that `version_of` returned. Calls that are polled in turn are answered in that order, and
+    /// none waits for the answer to the one before.
+    pub async fn call_at<'a, M: Message<'a>>(
         &self,
         request: &M,
         version: i16,
@@ -166,6 +183,18 @@ impl Connection {
             }
         };
         Reply::new::<M>(self.broker.clone(), frame, version)
+    }
+
+    /// Gives the buffer of an answer back, for one of the next.
+    pub fn recycle(&self, reply: Reply) {
+        let mut buffer = reply.into_frame();
+        if buffer.capacity() <= SPARE_MAX_BYTES {
+            buffer.clear();
+            let mut state = self.waiting.lock();
+            if buffer.capacity() > state.spare.capacity() {
+                state.spare = buffer;
+            }
+        }
     }
 
     /// Sends a request that the broker will not answer; returns once it is queued behind those before it.
@@ -261,9 +290,11 @@ async fn write_requests(
 }
 
 /// Owns the receiving half. Ends when the broker closes, sends what cannot be trusted, or is aborted.
-async fn read_answers(mut socket: OwnedReadHalf, waiting: Arc<Waiting>, max_bytes: usize) {
+async fn read_answers(socket: OwnedReadHalf, waiting: Arc<Waiting>, max_bytes: usize) {
+    // A small answer is one read with its length; what is larger than this goes past it.
+    let mut socket = BufReader::with_capacity(8 << 10, socket);
     let reason = loop {
-        let frame = match read_frame(&mut socket, max_bytes).await {
+        let frame = match read_frame(&mut socket, &waiting, max_bytes).await {
             Ok(frame) => frame,
             Err(reason) => break reason,
         };
@@ -275,7 +306,11 @@ async fn read_answers(mut socket: OwnedReadHalf, waiting: Arc<Waiting>, max_byte
 }
 
 /// Reads one length-prefixed frame. The buffer grows with the bytes that arrive, not with what was announced.
-async fn read_frame(socket: &mut OwnedReadHalf, max_bytes: usize) -> Result<Vec<u8>, String> {
+async fn read_frame(
+    socket: &mut BufReader<OwnedReadHalf>,
+    waiting: &Waiting,
+    max_bytes: usize,
+) -> Result<Vec<u8>, String> {
     let announced = match socket.read_i32().await {
         Ok(announced) => announced,
         Err(error) if error.kind() == std::io::ErrorKind::UnexpectedEof => {
@@ -287,7 +322,8 @@ async fn read_frame(socket: &mut OwnedReadHalf, max_bytes: usize) -> Result<Vec<
     let Some(length) = length else {
         return Err(format!("an answer of {announced} bytes, the limit is {max_bytes}"));
     };
-    let mut frame = Vec::with_capacity(length.min(64 << 10));
+    let mut frame = std::mem::take(&mut waiting.lock().spare);
+    frame.reserve(length.min(64 << 10));
     let read = socket.take(length as u64).read_to_end(&mut frame).await.map_err(|error| error.to_string())?;
     if read < length {
         return Err(format!("closed by the broker after {read} of {length} bytes of an answer"));

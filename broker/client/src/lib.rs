@@ -50,10 +50,12 @@ mod retry;
 
 pub use admin::{
     Admin, BrokerDescription, ClusterDescription, CommittedOffset, ConfigChange, ConfigEntry, ConfigOp,
-    ConfigSource, GroupDescription, GroupListing, GroupMember, ListedOffset, OffsetSpec, Resource, TopicRef,
+    ConfigSource, GroupDescription, GroupListing, GroupMember, ListedOffset, OffsetSpec, Reassignment,
+    Resource, TopicRef,
 };
 pub use client::Client;
 pub use config::ClientConfig;
+pub use connection::Connection;
 pub use consumer::{Consumer, ConsumerConfig, ConsumerRecord, OffsetReset, StartAt, TimestampType};
 pub use error::ClientError;
 pub use group::{GroupConfig, GroupConsumer};

@@ -74,6 +74,11 @@ impl Reply {
         &self.broker
     }
 
+    /// The bytes, for another use.
+    pub(crate) fn into_frame(self) -> Vec<u8> {
+        self.frame
+    }
+
     /// From now on reads the body as this version; only ApiVersions answers in another version than asked.
     pub(crate) fn read_as(&mut self, version: i16) {
         self.version = version;

@@ -66,13 +66,10 @@ fn incremental() -> impl Strategy<Value = ResourceIncrementalAlteration> {
 fn request() -> impl Strategy<Value = Request> {
     let validate_only = prop::bool::weighted(0.1);
     prop_oneof![
-        2 => (0..3i32, any::<[u8; 16]>()).prop_map(|(id, incarnation)| Request::RegisterBroker(RegisterBroker {
-            broker_id: BrokerId(id),
-            incarnation_id: TopicId(incarnation),
-            endpoints: vec![],
-            rack: (id == 1).then(|| "far".to_owned()),
-            log_dirs: vec![],
-        })),
+        2 => (0..3i32, any::<[u8; 16]>()).prop_map(|(id, incarnation)| register(id, TopicId(incarnation))),
+        6 => (0..3i32, 1..6i64, prop::bool::weighted(0.2), prop::bool::weighted(0.2)).prop_map(
+            |(id, epoch, wants_fence, wants_shutdown)| heartbeat(id, epoch, wants_fence, wants_shutdown)
+        ),
         6 => (prop::collection::vec(new_topic(), 1..4), validate_only)
             .prop_map(|(topics, validate_only)| Request::CreateTopics { topics, validate_only }),
         2 => prop::collection::vec(topic_name().prop_map(TopicRef::Name), 1..3)
@@ -89,22 +86,34 @@ fn request() -> impl Strategy<Value = Request> {
     ]
 }
 
+fn register(id: i32, incarnation_id: TopicId) -> Request {
+    Request::RegisterBroker(RegisterBroker {
+        broker_id: BrokerId(id),
+        incarnation_id,
+        rack: (id == 1).then(|| "far".to_owned()),
+        features: supported_features(),
+        ..RegisterBroker::default()
+    })
+}
+
+fn heartbeat(id: i32, broker_epoch: i64, wants_fence: bool, wants_shutdown: bool) -> Request {
+    Request::BrokerHeartbeat { broker_id: BrokerId(id), broker_epoch, wants_fence, wants_shutdown }
+}
+
 fn event() -> impl Strategy<Value = Event> {
     prop_oneof![6 => request().prop_map(Event::Ask), 5 => Just(Event::Commit), 1 => Just(Event::Lost)]
 }
 
 /// A cluster of two brokers, then anything.
 fn conversation(len: std::ops::Range<usize>) -> impl Strategy<Value = Vec<Event>> {
-    let register = |id| {
-        Event::Ask(Request::RegisterBroker(RegisterBroker {
-            broker_id: BrokerId(id),
-            incarnation_id: TopicId([1; 16]),
-            endpoints: vec![],
-            rack: None,
-            log_dirs: vec![],
-        }))
-    };
-    let start = vec![register(0), register(1), Event::Commit, Event::Commit];
+    let requests = [
+        register(0, TopicId([1; 16])),
+        register(1, TopicId([1; 16])),
+        heartbeat(0, 1, false, false),
+        heartbeat(1, 2, false, false),
+    ];
+    let commits = vec![Event::Commit; requests.len()];
+    let start = [requests.map(Event::Ask).to_vec(), commits].concat();
     prop::collection::vec(event(), len).prop_map(move |events| [start.clone(), events].concat())
 }
 

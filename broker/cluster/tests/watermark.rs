@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use logspine_cluster::partition::{Effect, FollowerFetch, Leadership, PartitionState};
+use logspine_cluster::partition::{Effect, FollowerFetch, IsrProposal, Leadership, PartitionState};
 use logspine_protocol::types::{BrokerId, LeaderEpoch, Offset};
 use proptest::prelude::*;
 
@@ -71,8 +71,8 @@ impl Model {
         for effect in effects {
             match effect {
                 Effect::AdvanceHighWatermark(Offset(to)) => self.check_watermark(to)?,
-                Effect::ProposeIsr { isr, leader_epoch, partition_epoch } => {
-                    let set: BTreeSet<_> = isr.into_iter().collect();
+                Effect::ProposeIsr(IsrProposal { isr, leader_epoch, partition_epoch }) => {
+                    let set: BTreeSet<_> = isr.into_iter().map(|(id, _)| id).collect();
                     if self.proposed.is_some() {
                         return Err("two proposals at once".to_owned());
                     }
@@ -122,18 +122,19 @@ impl Model {
             Event::Fetch(from, behind, age) => self.fetch(state, BrokerId(from), behind, age),
             Event::Tick(elapsed_ms) => {
                 self.now_ms += elapsed_ms;
-                self.check(state.tick(self.now_ms).into_iter().collect())
+                self.check(state.tick(self.now_ms, |_| true))
             }
             Event::Commit => {
                 let Some(set) = self.proposed.take() else { return Ok(()) };
                 self.partition_epoch += 1;
-                self.isr = set.clone();
-                let set: Vec<_> = set.into_iter().collect();
-                self.check(state.isr_committed(&set, self.partition_epoch))
+                self.isr = set;
+                self.check(state.become_leader(self.now_ms, self.word()))
             }
             Event::Refuse => {
+                // The same set, under a new epoch.
                 self.proposed = None;
-                self.check(state.isr_refused())
+                self.partition_epoch += 1;
+                self.check(state.become_leader(self.now_ms, self.word()))
             }
             Event::NewReign => {
                 self.epoch += 1;
@@ -158,7 +159,14 @@ impl Model {
         let before = self.reported.get(&broker).copied().unwrap_or(0);
         let fetch_offset = (self.log_end - behind).max(before).max(0);
         let leader_epoch = LeaderEpoch(self.epoch - age);
-        let fetch = FollowerFetch { broker, leader_epoch, fetch_offset: Offset(fetch_offset) };
+        let fetch = FollowerFetch {
+            broker,
+            broker_epoch: 1,
+            leader_epoch,
+            fetch_offset: Offset(fetch_offset),
+            log_start: Offset(0),
+            may_join: true,
+        };
         if age == 0 {
             self.reported.insert(broker, fetch_offset);
         }
@@ -219,8 +227,8 @@ fn the_checker_catches_an_expansion_below_the_start_of_the_epoch() {
     model.play(&mut state, &Event::Append(5)).unwrap();
     model.play(&mut state, &Event::NewReign).unwrap();
     model.reported.insert(BrokerId(4), 3);
-    let isr = (1..5).map(BrokerId).collect();
-    let effect = Effect::ProposeIsr { isr, leader_epoch: LeaderEpoch(2), partition_epoch: 1 };
-    let caught = model.check(vec![effect]).unwrap_err();
+    let isr = (1..5).map(|id| (BrokerId(id), 1)).collect();
+    let proposal = IsrProposal { isr, leader_epoch: LeaderEpoch(2), partition_epoch: 1 };
+    let caught = model.check(vec![Effect::ProposeIsr(proposal)]).unwrap_err();
     assert!(caught.starts_with("broker 4 may join with 3"), "{caught}");
 }

@@ -2,16 +2,20 @@
 //!
 //! All are plain values without checks: a negative offset or epoch has a meaning in Kafka's protocol (-1 is
 //! "unknown", -2 "earliest"). `TopicId` is also what generated messages use for Kafka's `uuid`; the other
-//! fields of generated messages stay raw integers and are wrapped where they enter the domain.
+//! fields of generated messages stay raw integers and are wrapped where they enter the domain. In JSON they are
+//! the numbers that they hold, and a `TopicId` is its text.
 
 use std::fmt;
 use std::ops::{Add, Sub};
 use std::str::FromStr;
 
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
+
 macro_rules! newtype {
     ($(#[$doc:meta])* $name:ident($inner:ty)) => {
         $(#[$doc])*
-        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
+        #[serde(transparent)]
         pub struct $name(pub $inner);
 
         impl fmt::Display for $name {
@@ -149,9 +153,21 @@ impl FromStr for TopicId {
     }
 }
 
+impl Serialize for TopicId {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+impl<'de> Deserialize<'de> for TopicId {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        String::deserialize(deserializer)?.parse().map_err(de::Error::custom)
+    }
+}
+
 #[cfg(test)]
 mod tests {
-    use super::{Offset, TopicId};
+    use super::{BrokerId, Offset, TopicId};
 
     #[test]
     fn a_topic_id_is_printed_and_read_as_kafka_does() {
@@ -185,5 +201,14 @@ mod tests {
     fn offsets_saturate_instead_of_wrapping() {
         assert_eq!(Offset(i64::MAX) + 1, Offset(i64::MAX));
         assert_eq!(Offset(10) - Offset(4), 6);
+    }
+
+    #[test]
+    fn json_has_numbers_as_they_are_and_ids_as_kafka_prints_them() {
+        let values = (BrokerId(-1), TopicId::METADATA);
+        let text = serde_json::to_string(&values).unwrap();
+        assert_eq!(text, r#"[-1,"AAAAAAAAAAAAAAAAAAAAAQ"]"#);
+        assert_eq!(serde_json::from_str::<(BrokerId, TopicId)>(&text).unwrap(), values);
+        assert!(serde_json::from_str::<TopicId>("\"no id\"").is_err());
     }
 }

@@ -3,8 +3,8 @@
 //! The partition has already carried out what touches its own log; the rest goes up: wake waiters, ask the
 //! controller. The shell may crash between any two; on restart the state comes from disk and metadata.
 
-use logspine_cluster::partition::Effect;
-use logspine_protocol::types::{BrokerId, LeaderEpoch, Offset};
+use logspine_cluster::partition::{Effect, IsrProposal};
+use logspine_protocol::types::Offset;
 
 /// Everything that one call made true or wants.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -14,16 +14,10 @@ pub struct Effects {
     pub high_watermark: Option<Offset>,
     /// The leader wants this in-sync set.
     pub propose_isr: Option<IsrProposal>,
-    /// Records wait for a flush round (never set while the partition does not flush by itself).
+    /// Records, or a truncation, wait for a flush round (never set while the partition does not flush by itself).
     pub flush_wanted: bool,
-}
-
-/// An in-sync set that the controller is asked to commit.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct IsrProposal {
-    pub isr: Vec<BrokerId>,
-    pub leader_epoch: LeaderEpoch,
-    pub partition_epoch: i32,
+    /// The log was cut here: what was appended above will never be committed.
+    pub truncated_to: Option<Offset>,
 }
 
 impl Effects {
@@ -33,9 +27,7 @@ impl Effects {
         for effect in effects {
             match effect {
                 Effect::AdvanceHighWatermark(offset) => collected.high_watermark = Some(offset),
-                Effect::ProposeIsr { isr, leader_epoch, partition_epoch } => {
-                    collected.propose_isr = Some(IsrProposal { isr, leader_epoch, partition_epoch });
-                }
+                Effect::ProposeIsr(proposal) => collected.propose_isr = Some(proposal),
             }
         }
         collected

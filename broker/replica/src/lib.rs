@@ -15,8 +15,9 @@ pub mod raft_log;
 pub mod state_log;
 pub mod view;
 
-pub use effects::{Effects, IsrProposal};
+pub use effects::Effects;
 pub use partition::{
-    AppendError, Appended, Flush, Flushed, LeaderAppend, LeaderWord, OpenPartition, Partition,
+    Answer, AppendError, Appended, Flush, Flushed, FollowError, FollowerAnswer, LeaderAppend, LeaderWord,
+    OpenPartition, Partition, Role, Want,
 };
 pub use view::{Isolation, PartitionView, ReadBudget};

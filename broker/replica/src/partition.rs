@@ -4,18 +4,20 @@
 //! the `PartitionView`. Invariants: `log_start <= high_watermark <= durable_end <= log_end` on a leader that
 //! flushes each append; offsets move only here; a flush is three steps (`begin_flush`, `Flush::run`,
 //! `end_flush`) so that a crash can fall between them; a failed sync poisons the log for good.
+//! What only a leader does is in `partition/leader.rs`, what only a follower does in `partition/follower.rs`.
 //! Called by the shell's `partition/handle.rs` and by the simulator.
 
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use logspine_cluster::partition::{Leadership, PartitionState};
+use logspine_cluster::metadata;
+use logspine_cluster::partition::{Effect, EpochEnd, PartitionState};
 use logspine_protocol::types::{BrokerId, LeaderEpoch, Offset, PartitionIndex, TopicId};
 use logspine_storage::compaction::SyncDir;
 use logspine_storage::disk::Disk;
 use logspine_storage::{
-    AppendInfo, Cleanable, Compaction, CompactionError, CompactionScope, DeletedLog, FlushDone, FlushJob,
-    Log, LogConfig, OpenLog, Poisoned, Recovered, Replacement, Retained, StorageError, Unlink,
+    Cleanable, Compaction, CompactionError, CompactionScope, DeletedLog, FlushDone, FlushJob, Log, LogConfig,
+    OpenLog, Poisoned, Recovered, Replacement, Retained, StorageError, Unlink,
 };
 
 use crate::effects::Effects;
@@ -23,8 +25,14 @@ use crate::planted::{Bug, Planted};
 use crate::view::PartitionView;
 
 mod error;
+mod follower;
+mod leader;
 
 pub use error::AppendError;
+pub use follower::{Answer, FollowError, Want};
+pub use leader::{Appended, FollowerAnswer, LeaderAppend, LeaderWord};
+
+use follower::{Cut, Following};
 
 /// Everything that a replica needs to know to open.
 pub struct OpenPartition {
@@ -45,35 +53,38 @@ pub struct OpenPartition {
     pub now_ms: i64,
 }
 
-/// What the metadata says about who leads.
+/// What the metadata says of this replica.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LeaderWord {
-    pub leader_epoch: LeaderEpoch,
-    pub partition_epoch: i32,
-    pub replicas: Vec<BrokerId>,
-    pub isr: Vec<BrokerId>,
-    /// `min.insync.replicas` of the topic.
-    pub min_insync_replicas: usize,
-    /// `replica.lag.time.max.ms`.
-    pub lag_time_max_ms: i64,
+pub enum Role {
+    Leader(LeaderWord),
+    Follower {
+        /// -1 while nobody leads.
+        leader: BrokerId,
+        leader_epoch: LeaderEpoch,
+    },
 }
 
-/// How a producer wants its batches appended.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct LeaderAppend {
-    /// acks=all: refuse below `min.insync.replicas` instead of appending.
-    pub require_min_isr: bool,
-    pub now_ms: i64,
-}
-
-/// What an append did.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Appended {
-    pub info: AppendInfo,
-    /// acks=all is done when the high watermark reaches this offset.
-    pub end_offset: Offset,
-    pub log_start_offset: Offset,
-    pub effects: Effects,
+impl Role {
+    /// What the metadata means for this broker. `min.insync.replicas` and `replica.lag.time.max.ms` as they hold here.
+    pub fn of(
+        partition: &metadata::Partition,
+        broker: BrokerId,
+        min_insync_replicas: usize,
+        lag_time_max_ms: i64,
+    ) -> Role {
+        let (leader, leader_epoch) = (partition.leader, partition.leader_epoch);
+        if leader != broker {
+            return Role::Follower { leader, leader_epoch };
+        }
+        Role::Leader(LeaderWord {
+            leader_epoch,
+            partition_epoch: partition.partition_epoch,
+            replicas: partition.replicas.clone(),
+            isr: partition.isr.clone(),
+            min_insync_replicas,
+            lag_time_max_ms,
+        })
+    }
 }
 
 /// The second step of a flush: carried away from the lock, run on the pool.
@@ -105,6 +116,10 @@ impl Flushed {
 pub struct Partition {
     log: Log,
     state: PartitionState,
+    /// `None` while it leads, or has no role yet.
+    following: Option<Following>,
+    /// What was cut off is gone from the disk, too.
+    cut: Cut,
     view: Arc<PartitionView>,
     flush_messages: i64,
     planted: Planted,
@@ -134,52 +149,13 @@ impl Partition {
         let partition = Partition {
             log,
             state: PartitionState::new(open.broker, high_watermark),
+            following: None,
+            cut: Cut::Durable,
             view,
             flush_messages,
             planted: Planted::default(),
         };
         Ok((partition, recovered))
-    }
-
-    /// The metadata made this replica the leader, or changed the sets of a reign that goes on.
-    pub fn become_leader(&mut self, now_ms: i64, word: LeaderWord) -> Effects {
-        let effects = self.state.become_leader(
-            now_ms,
-            Leadership {
-                leader_epoch: word.leader_epoch,
-                partition_epoch: word.partition_epoch,
-                replicas: word.replicas,
-                isr: word.isr,
-                min_insync_replicas: word.min_insync_replicas,
-                lag_time_max_ms: word.lag_time_max_ms,
-                log_end: self.view.log_end_offset(),
-                durable_end: self.reported_durable_end(),
-                high_watermark: self.view.high_watermark(),
-            },
-        );
-        let effects = self.carry_out(effects);
-        self.view.publish_leadership(self.state.leader_epoch(), true);
-        effects
-    }
-
-    /// Appends one produced batch, or several of one producer, already checked by `protocol::batch`.
-    pub fn append(&mut self, batches: &[u8], append: LeaderAppend) -> Result<Appended, AppendError> {
-        if !self.state.is_leader() {
-            return Err(AppendError::NotLeader { leader_epoch: self.state.leader_epoch() });
-        }
-        if append.require_min_isr && self.state.is_under_min_isr() {
-            return Err(AppendError::NotEnoughReplicas { isr: self.state.isr() });
-        }
-        let info = self.log.append_as_leader(batches, self.state.leader_epoch(), append.now_ms)?;
-        let log_end = self.view.log_end_offset();
-        self.state.appended(log_end);
-        let durable = self.reported_durable_end();
-        let effects = self.state.durable(durable);
-        let mut effects = self.carry_out(effects);
-        effects.flush_wanted = self.flush_is_due() || self.log.had_better_flush();
-        let log_start_offset = self.view.log_start_offset();
-        // A duplicate may be a batch that is still on its way to the disk: it waits for its own end, too.
-        Ok(Appended { end_offset: info.last_offset + 1, info, log_start_offset, effects })
     }
 
     /// Size of the active segment.
@@ -191,12 +167,16 @@ impl Partition {
     /// sealed is flushed.
     pub fn begin_flush(&mut self) -> Option<Flush> {
         let sealed = if self.flush_is_due() { None } else { self.log.begin_flush_of_sealed() };
-        sealed.or_else(|| self.log.begin_flush()).map(Flush)
+        sealed.map(Flush).or_else(|| self.begin_flush_of_all())
     }
 
     /// The same for a flush whose time has come: of everything.
     pub fn begin_flush_of_all(&mut self) -> Option<Flush> {
-        self.log.begin_flush().map(Flush)
+        let flush = self.log.begin_flush().map(Flush)?;
+        if self.cut == Cut::Pending {
+            self.cut = Cut::Flushing;
+        }
+        Some(flush)
     }
 
     /// Third step, under the lock: the durable end moves, and with it perhaps the watermark.
@@ -204,7 +184,14 @@ impl Partition {
     /// # Errors
     /// A failed sync: the log takes no write any more, and what waits for it must be refused.
     pub fn end_flush(&mut self, flushed: Flushed) -> Result<Effects, Poisoned> {
+        let is_done = flushed.refused().is_none();
         self.log.end_flush(flushed.0)?;
+        if self.cut == Cut::Flushing {
+            self.cut = if is_done { Cut::Durable } else { Cut::Pending };
+        }
+        if self.following.is_some() {
+            return Ok(self.settle());
+        }
         let durable = self.reported_durable_end();
         let effects = self.state.durable(durable);
         Ok(self.carry_out(effects))
@@ -306,11 +293,14 @@ impl Partition {
     }
 
     fn flush_is_due(&self) -> bool {
-        self.view.log_end_offset() - self.view.durable_end() >= self.flush_messages.max(1)
+        self.cut == Cut::Pending
+            || self.view.log_end_offset() - self.view.durable_end() >= self.flush_messages.max(1)
     }
 
-    fn carry_out(&mut self, effects: Vec<logspine_cluster::partition::Effect>) -> Effects {
-        let effects = Effects::collect(effects);
+    fn carry_out(&mut self, effects: Vec<Effect>) -> Effects {
+        let mut effects = Effects::collect(effects);
+        effects.propose_isr =
+            effects.propose_isr.map(|proposal| self.planted.proposal(proposal, &mut self.state));
         if let Some(offset) = effects.high_watermark {
             // A transaction that begins below the new watermark is published before it, one that ended after it.
             self.view.publish_first_unstable_offset(self.log.first_unstable_offset());
@@ -326,4 +316,9 @@ impl Partition {
     pub fn plant(&mut self, planted: Planted) {
         self.planted = planted;
     }
+}
+
+/// The log's answer in the words of the decision.
+fn epoch_end(end: logspine_storage::epochs::EpochEnd) -> EpochEnd {
+    EpochEnd { epoch: end.epoch, end_offset: end.end_offset }
 }

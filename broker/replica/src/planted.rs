@@ -2,8 +2,15 @@
 //!
 //! Without the cargo feature `planted` the value cannot hold anything and every question is answered `false` at
 //! compile time: release builds contain none of this. Those of the log itself are in `logspine_storage::planted`.
+//! Mistakes of the pure decision about a partition are made here, in what it is told and in what it answers.
 
-/// A mistake of `replica.md` that a checker must notice.
+use logspine_cluster::partition::{FollowerFetch, IsrProposal, Leadership, PartitionState};
+use logspine_cluster::quorum::planted::Bug as QuorumBug;
+#[cfg(feature = "planted")]
+use logspine_cluster::quorum::planted::Planted as QuorumPlanted;
+use logspine_protocol::types::LeaderEpoch;
+
+/// A mistake that a checker must notice.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Bug {
     /// The state log answers when the records are appended, not when they are committed.
@@ -18,6 +25,30 @@ pub enum Bug {
     VoteNotSynced,
     /// A start leaves out the last entry or batch of a log that it replays.
     ReplaySkipsTail,
+    /// A new follower cuts its log to its own watermark, which lags behind (before KIP-101).
+    TruncationByWatermark,
+    /// A follower cuts where the leader says, and does not look where that epoch ends in its own log (KIP-279).
+    TruncationWithoutEpochs,
+    /// A follower asks for more before what it has is on stable storage.
+    FetchBeforeSync,
+    /// A fetch in an older leader epoch counts (KIP-320).
+    OlderEpochCounted,
+    /// A follower's position counts although its log parts from the leader's.
+    DivergingFollowerCounted,
+    /// A follower joins the in-sync set before it holds what earlier leaders left (KIP-320).
+    IsrExpandedBelowEpochStart,
+    /// The watermark moves with fewer members than `min.insync.replicas` (KIP-966).
+    MinIsrIgnored,
+    /// A proposal does not say in which life of its broker a member caught up (KIP-903).
+    LivesNotTold,
+    /// While a proposal is in flight only the old in-sync set counts (KIP-497).
+    ProposalNotCounted,
+    /// A snapshot says that it ends where the log does, and holds what is committed.
+    SnapshotAheadOfState,
+    /// The log goes before the snapshot that covers it is on stable storage.
+    LogGoneBeforeSnapshot,
+    /// One of the quorum's own.
+    Quorum(QuorumBug),
 }
 
 /// The bug that something was opened with, if any.
@@ -34,6 +65,15 @@ impl Planted {
         Planted { bug: Some(bug) }
     }
 
+    /// The part of it that concerns the quorum.
+    #[cfg(feature = "planted")]
+    pub(crate) fn of_quorum(self) -> QuorumPlanted {
+        match self.bug {
+            Some(Bug::Quorum(bug)) => QuorumPlanted::bug(bug),
+            _ => QuorumPlanted::default(),
+        }
+    }
+
     #[cfg(feature = "planted")]
     pub(crate) fn has(self, bug: Bug) -> bool {
         self.bug == Some(bug)
@@ -42,5 +82,50 @@ impl Planted {
     #[cfg(not(feature = "planted"))]
     pub(crate) fn has(self, _bug: Bug) -> bool {
         false
+    }
+}
+
+/// How a mistake distorts what the decision is told and what it answers.
+#[cfg(feature = "planted")]
+impl Planted {
+    pub(crate) fn leadership(self, told: Leadership) -> Leadership {
+        match self.bug {
+            Some(Bug::IsrExpandedBelowEpochStart) => {
+                Leadership { log_end: logspine_protocol::types::Offset(0), ..told }
+            }
+            Some(Bug::MinIsrIgnored) => Leadership { min_insync_replicas: 1, ..told },
+            _ => told,
+        }
+    }
+
+    pub(crate) fn follower_fetch(self, told: FollowerFetch, current: LeaderEpoch) -> FollowerFetch {
+        match self.bug {
+            Some(Bug::OlderEpochCounted) => FollowerFetch { leader_epoch: current, ..told },
+            _ => told,
+        }
+    }
+
+    pub(crate) fn proposal(self, mut proposal: IsrProposal, state: &mut PartitionState) -> IsrProposal {
+        match self.bug {
+            Some(Bug::LivesNotTold) => proposal.isr.iter_mut().for_each(|(_, epoch)| *epoch = -1),
+            Some(Bug::ProposalNotCounted) => state.forget_proposal(),
+            _ => {}
+        }
+        proposal
+    }
+}
+
+#[cfg(not(feature = "planted"))]
+impl Planted {
+    pub(crate) fn leadership(self, told: Leadership) -> Leadership {
+        told
+    }
+
+    pub(crate) fn follower_fetch(self, told: FollowerFetch, _current: LeaderEpoch) -> FollowerFetch {
+        told
+    }
+
+    pub(crate) fn proposal(self, proposal: IsrProposal, _state: &mut PartitionState) -> IsrProposal {
+        proposal
     }
 }

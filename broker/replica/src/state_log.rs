@@ -52,6 +52,12 @@ impl<M: Machine> StateLog<M> {
         self.machine.replay(record);
     }
 
+    /// Puts a machine in this one's place, whose state a snapshot has brought further. Nothing may be in flight.
+    pub fn replace(&mut self, machine: M) {
+        assert!(self.pending.is_empty(), "a snapshot comes from another leader, so nothing waits here");
+        self.machine = machine;
+    }
+
     pub fn machine(&self) -> &M {
         &self.machine
     }

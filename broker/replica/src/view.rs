@@ -5,8 +5,9 @@
 //! needs no lock: records below it never change, and a slice pins its file against deletion.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, Ordering};
+use std::sync::atomic::{AtomicI32, AtomicI64, Ordering};
 
+use logspine_cluster::partition::{self, EpochEnd};
 use logspine_protocol::types::{LeaderEpoch, Offset};
 use logspine_storage::{LogReader, LogSlice, ReadError};
 
@@ -29,6 +30,15 @@ pub struct ReadBudget {
     pub at_least_one_batch: bool,
 }
 
+/// What became of an append.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Fate {
+    /// Every in-sync replica has it, and consumers see it.
+    Committed,
+    /// The next leader may have it, or not.
+    LeadershipLost,
+}
+
 /// Shared by all readers of one partition.
 pub struct PartitionView {
     log: Arc<LogReader>,
@@ -36,7 +46,8 @@ pub struct PartitionView {
     /// `i64::MAX` while no transaction is open.
     first_unstable_offset: AtomicI64,
     leader_epoch: AtomicI32,
-    leads: AtomicBool,
+    /// The first epoch of a leadership without interruption; -1 while it does not lead.
+    leads_since: AtomicI32,
 }
 
 impl PartitionView {
@@ -47,7 +58,7 @@ impl PartitionView {
             high_watermark,
             first_unstable_offset: AtomicI64::new(i64::MAX),
             leader_epoch: AtomicI32::new(-1),
-            leads: AtomicBool::new(false),
+            leads_since: AtomicI32::new(-1),
         }
     }
 
@@ -80,7 +91,43 @@ impl PartitionView {
     }
 
     pub fn is_leader(&self) -> bool {
-        self.leads.load(Ordering::Acquire)
+        self.leads_since.load(Ordering::Acquire) >= 0
+    }
+
+    /// Whether this replica has led without interruption since it appended something in that epoch: only then the
+    /// watermark speaks of what was appended, and not of what another leader put in its place.
+    pub fn has_led_since(&self, leader_epoch: LeaderEpoch) -> bool {
+        (0..=leader_epoch.0).contains(&self.leads_since.load(Ordering::Acquire))
+    }
+
+    /// The watermark, while it speaks of what was appended here in that epoch.
+    pub fn high_watermark_since(&self, leader_epoch: LeaderEpoch) -> Option<Offset> {
+        // Read first: one that belongs to a later leader's records is published after the reign has ended.
+        let high_watermark = self.high_watermark();
+        self.has_led_since(leader_epoch).then_some(high_watermark)
+    }
+
+    /// What became of records that were appended up to `end_offset` in that epoch; `None` while it is open.
+    pub fn fate(&self, end_offset: Offset, leader_epoch: LeaderEpoch) -> Option<Fate> {
+        match self.high_watermark_since(leader_epoch) {
+            None => Some(Fate::LeadershipLost),
+            Some(high_watermark) => (high_watermark >= end_offset).then_some(Fate::Committed),
+        }
+    }
+
+    /// Where an epoch, or the largest one below it, ends in this leader's log; `None` for one that is still to come.
+    pub fn end_of_epoch(&self, asked: LeaderEpoch) -> Option<EpochEnd> {
+        // The log is asked last: if it still has no newer epoch, then what was read before it is of the same moment.
+        let (latest, log_end) = (self.log.leader_epoch(), self.log_end_offset());
+        let in_log = self.log.end_offset_for_epoch(asked);
+        let in_log = in_log.map(|end| EpochEnd { epoch: end.epoch, end_offset: end.end_offset });
+        partition::end_on_leader(asked, self.leader_epoch(), latest, in_log, log_end)
+    }
+
+    /// Whether the log of somebody who last fetched a record of this epoch, and goes on at `fetch_offset`, parts from
+    /// this leader's: if so, what to answer.
+    pub fn parting(&self, last_fetched_epoch: LeaderEpoch, fetch_offset: Offset) -> Option<EpochEnd> {
+        partition::parting(last_fetched_epoch, fetch_offset, self.end_of_epoch(last_fetched_epoch)?)
     }
 
     pub fn size_bytes(&self) -> u64 {
@@ -124,6 +171,11 @@ impl PartitionView {
 
     pub(crate) fn publish_leadership(&self, leader_epoch: LeaderEpoch, leads: bool) {
         self.leader_epoch.store(leader_epoch.0, Ordering::Release);
-        self.leads.store(leads, Ordering::Release);
+        let leads_since = match leads {
+            true if self.is_leader() => return,
+            true => leader_epoch.0,
+            false => -1,
+        };
+        self.leads_since.store(leads_since, Ordering::Release);
     }
 }

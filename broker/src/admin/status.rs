@@ -6,6 +6,8 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use logspine_cluster::metadata::MetadataImage;
+use logspine_protocol::types::PartitionIndex;
 use logspine_storage::{SetAside, files_set_aside};
 use serde::Serialize;
 
@@ -13,6 +15,7 @@ use crate::broker::Broker;
 use crate::config::BrokerConfig;
 use crate::lifecycle::Lifecycle;
 use crate::partition::PartitionHandle;
+use crate::standing::Standing;
 
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -29,6 +32,12 @@ pub struct Status {
     under_replicated: usize,
     offline: usize,
     under_min_isr: usize,
+    /// Replicas here that are not in sync yet.
+    out_of_sync: usize,
+    /// Registered with the cluster, and not fenced.
+    registered: bool,
+    /// The active controller's id; -1 while there is none.
+    controller_id: i32,
     disk_used_bytes: u64,
     disk_total_bytes: u64,
     /// `writable`, `full` or `readOnly`; empty before the broker serves.
@@ -105,7 +114,15 @@ impl Status {
         let failed = partitions.iter().filter(|partition| !partition.is_healthy()).count();
         self.offline = failed + broker.partitions.offline().len();
         self.replicas = partitions.len() + broker.partitions.offline().len();
-        self.leaders = partitions.len() - failed;
+        let image = broker.metadata.image();
+        let standing = Standing::of(&image, broker.metadata.broker());
+        self.leaders = standing.leaders.saturating_sub(failed);
+        self.under_replicated = standing.under_replicated;
+        self.out_of_sync = standing.out_of_sync;
+        self.registered = standing.is_unfenced;
+        self.under_min_isr =
+            partitions.iter().filter(|partition| is_under_min_isr(&image, partition)).count();
+        self.controller_id = broker.metadata.active_controller().map_or(-1, |controller| controller.0);
         self.refusing_writes = partitions.iter().filter(|partition| !partition.takes_writes()).count();
         self.disk_state = broker.partitions.disk().state().name();
         self.damaged_batches = partitions.iter().flat_map(|partition| damaged_batches(partition)).collect();
@@ -123,6 +140,16 @@ impl FileSetAside {
         let text = |path: PathBuf| path.display().to_string();
         FileSetAside { file: text(aside.path), kept: text(aside.kept), reason: aside.reason }
     }
+}
+
+/// Led here with too few replicas in sync, by the metadata: the replica itself may be waiting for a slow disk.
+fn is_under_min_isr(image: &MetadataImage, handle: &PartitionHandle) -> bool {
+    let topic = image.topic_by_id(handle.topic_id);
+    let partition = topic.and_then(|topic| topic.partitions.get(&PartitionIndex(handle.index)));
+    partition.is_some_and(|partition| {
+        let wanted = usize::try_from(handle.config().min_insync_replicas).unwrap_or(1);
+        handle.view().is_leader() && partition.isr.len() < wanted.min(partition.replicas.len())
+    })
 }
 
 fn offline_partitions(broker: &Broker) -> Vec<OfflinePartition> {

@@ -6,6 +6,7 @@
 //! on and we lack: without transaction.version 2 they use the older transaction protocol, without keys 71 and
 //! 72 they send no telemetry. Kafka: ApiVersionsRequest, ApiVersionManager.
 
+use logspine_cluster::metadata::{Levels, supported_features};
 use logspine_protocol::api_key::ApiKey;
 use logspine_protocol::error::ErrorCode;
 use logspine_protocol::messages::api_versions::{
@@ -27,9 +28,9 @@ pub async fn handle(
         };
     }
     let image = context.broker.metadata.image();
-    let finalized =
-        image.features().iter().filter(|(name, _)| SUPPORTED_FEATURES.iter().any(|row| row.0 == **name));
-    let finalized_features: Vec<FinalizedFeatureKey<'static>> = finalized
+    let finalized_features: Vec<FinalizedFeatureKey<'static>> = image
+        .features()
+        .iter()
         .map(|(name, level)| FinalizedFeatureKey {
             name: name.clone().into(),
             max_version_level: *level,
@@ -38,7 +39,7 @@ pub async fn handle(
         .collect();
     ApiVersionsResponse {
         api_keys: advertised(),
-        supported_features: SUPPORTED_FEATURES.iter().map(supported_feature).collect(),
+        supported_features: supported(context.api_version),
         // -1 = nothing is finalized.
         finalized_features_epoch: if finalized_features.is_empty() { -1 } else { image.last_broker_epoch() },
         finalized_features,
@@ -46,13 +47,15 @@ pub async fn handle(
     }
 }
 
-/// Feature, lowest and highest level. `metadata.version` 30 is Kafka 4.3.
-const SUPPORTED_FEATURES: &[(&str, i16, i16)] = &[("metadata.version", 30, 30)];
-
-fn supported_feature(
-    &(name, min_version, max_version): &(&'static str, i16, i16),
-) -> SupportedFeatureKey<'static> {
-    SupportedFeatureKey { name: name.into(), min_version, max_version }
+fn supported(api_version: i16) -> Vec<SupportedFeatureKey<'static>> {
+    // Clients that ask in an older version take a lowest level of 0 for an error (KAFKA-17011).
+    let shown = supported_features().into_iter().filter(|(_, levels)| levels.min > 0 || api_version >= 4);
+    let key = |(name, levels): (String, Levels)| SupportedFeatureKey {
+        name: name.into(),
+        min_version: levels.min,
+        max_version: levels.max,
+    };
+    shown.map(key).collect()
 }
 
 /// The answer to a version that we do not know, in the version that every client reads.

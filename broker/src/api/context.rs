@@ -5,7 +5,7 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 use std::time::{Duration, Instant};
 
 use logspine_protocol::api_key::ApiKey;
@@ -26,12 +26,19 @@ pub struct ConnectionInfo {
     pub produce_turn: tokio::sync::Mutex<()>,
     /// One bit for each codec that this client was seen to use rightly.
     trusted_codecs: AtomicU8,
+    is_refusal_told: AtomicBool,
 }
 
 impl ConnectionInfo {
     pub fn new(listener: ListenerName, peer: SocketAddr, local: SocketAddr) -> ConnectionInfo {
         let produce_turn = tokio::sync::Mutex::const_new(());
-        ConnectionInfo { listener, peer, local, produce_turn, trusted_codecs: AtomicU8::new(0) }
+        let (trusted_codecs, is_refusal_told) = (AtomicU8::new(0), AtomicBool::new(false));
+        ConnectionInfo { listener, peer, local, produce_turn, trusted_codecs, is_refusal_told }
+    }
+
+    /// Whether the log should tell of a refused request: once, however often a client tries.
+    pub fn is_first_refusal(&self) -> bool {
+        !self.is_refusal_told.swap(true, Ordering::Relaxed)
     }
 
     /// Whether a batch of this codec was looked into and was right.

@@ -81,7 +81,8 @@ fn success(
     file: &ConfigMap,
     created: CreatedTopic,
 ) -> CreatableTopicResult<'static> {
-    let layers = Layers { topic: &created.configs, ..image.broker_layers(broker, file) };
+    let replicas = usize::try_from(created.replication_factor).unwrap_or(1);
+    let layers = Layers { topic: &created.configs, replicas, ..image.broker_layers(broker, file) };
     let configs = TOPIC_KEYS.iter().map(|key| {
         let resolved = resolve_topic(key, &layers);
         CreatableTopicConfigs {

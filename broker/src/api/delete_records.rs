@@ -67,7 +67,8 @@ fn find(context: &RequestContext, topic: &str, index: i32) -> Result<Arc<Partiti
     let registry = &context.broker.partitions;
     let topic_id = registry.topic_id(topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
     let partition = match registry.lookup(topic_id, index) {
-        Lookup::Here(partition) => partition,
+        Lookup::Here(partition) if partition.view().is_leader() => partition,
+        Lookup::Here(_) => return Err(ErrorCode::NotLeaderOrFollower),
         Lookup::Opening => return Err(partition_errors::OPENING),
         Lookup::Offline => return Err(ErrorCode::KafkaStorageError),
         Lookup::Unknown => return Err(ErrorCode::UnknownTopicOrPartition),

@@ -115,6 +115,10 @@ fn response(
 ) -> ListOffsetsPartitionResponse {
     let (error, found) = match found {
         Ok(found) => (ErrorCode::None, found),
+        // Older clients do not know the code.
+        Err(ErrorCode::OffsetNotAvailable) if context.api_version < 5 => {
+            (ErrorCode::LeaderNotAvailable, NOTHING)
+        }
         Err(code) => (code, NOTHING),
     };
     ListOffsetsPartitionResponse {
@@ -140,10 +144,8 @@ fn find_partition(
         Lookup::Offline => return Err(ErrorCode::KafkaStorageError),
         Lookup::Unknown => return Err(ErrorCode::UnknownTopicOrPartition),
     };
-    match partition_errors::of_epoch(asked.current_leader_epoch, partition.view().leader_epoch().0) {
-        ErrorCode::None => Ok(partition),
-        fenced => Err(fenced),
-    }
+    partition_errors::check_leader(partition.view(), asked.current_leader_epoch)?;
+    Ok(partition)
 }
 
 /// Whether this version may ask for this timestamp.
@@ -165,13 +167,19 @@ async fn find_offset(
 ) -> Result<Found, ErrorCode> {
     let view = partition.view();
     match timestamp {
+        // A new leader may know an older watermark than consumers have seen.
+        LATEST if !partition.knows_committed() => Err(ErrorCode::OffsetNotAvailable),
         LATEST => Ok(position(view, view.limit(isolation))),
         EARLIEST | EARLIEST_LOCAL => Ok(position(view, view.log_start_offset())),
         LATEST_TIERED | EARLIEST_PENDING_UPLOAD => Ok(NOTHING),
         _ => {
             let view = Arc::clone(view);
+            // Asked first: what the watermark reaches during the search would pass for known.
+            let knows_committed = partition.knows_committed();
             let search = tokio::task::spawn_blocking(move || search(&view, timestamp, isolation)).await;
             match search {
+                // The record may be there, behind a watermark that lags.
+                Ok(Ok(NOTHING)) if !knows_committed => Err(ErrorCode::OffsetNotAvailable),
                 Ok(Ok(found)) => Ok(found),
                 Ok(Err(error)) => {
                     let (topic, index) = (&partition.topic, partition.index);
@@ -204,7 +212,13 @@ fn search(view: &PartitionView, timestamp: i64, isolation: Isolation) -> Result<
 
 #[cfg(test)]
 mod tests {
+    use logspine_protocol::batch::BatchBuilder;
+    use logspine_protocol::compression::Codec;
+    use logspine_protocol::types::LeaderEpoch;
+    use logspine_replica::LeaderAppend;
+
     use super::*;
+    use crate::partition::two_replicas::{ME, registry, spec};
 
     #[test]
     fn a_special_timestamp_needs_the_version_that_brought_it() {
@@ -213,5 +227,21 @@ mod tests {
         }
         assert!(is_known(LATEST, 1) && is_known(EARLIEST, 1) && is_known(0, 1));
         assert!(!is_known(-7, 11));
+    }
+
+    /// A client that is told "nothing" waits for a record that is there.
+    #[tokio::test]
+    async fn a_new_leader_with_an_old_watermark_does_not_say_that_there_is_nothing() {
+        let dir = tempfile::tempdir().unwrap();
+        let registry = registry(dir.path());
+        let partition = registry.open(0, spec(ME, LeaderEpoch(0))).unwrap();
+        let mut batch = BatchBuilder::new(Codec::None);
+        batch.append(1_000, None, Some(b"v"), &[]);
+        partition.append(&batch.build(), LeaderAppend { require_min_isr: false, now_ms: 1_000 }).unwrap();
+        registry.tell(0, spec(ME, LeaderEpoch(1)));
+        for timestamp in [LATEST, MAX_TIMESTAMP, 1_000] {
+            let found = find_offset(&partition, timestamp, Isolation::HighWatermark).await;
+            assert_eq!(found, Err(ErrorCode::OffsetNotAvailable), "{timestamp}");
+        }
     }
 }

@@ -1,6 +1,4 @@
 //! ListPartitionReassignments, v0: partitions on the move. `kafka-topics --describe` asks for them each time.
-//!
-//! Nothing starts a reassignment yet, so the answer is empty unless the metadata says otherwise.
 
 use logspine_cluster::metadata::Topic;
 use logspine_protocol::messages::list_partition_reassignments::{

@@ -18,8 +18,18 @@ pub fn of_code(code: RequestErrorCode) -> ErrorCode {
         RequestErrorCode::InvalidRequest => ErrorCode::InvalidRequest,
         RequestErrorCode::PolicyViolation => ErrorCode::PolicyViolation,
         RequestErrorCode::DuplicateBrokerRegistration => ErrorCode::DuplicateBrokerRegistration,
+        RequestErrorCode::InvalidRegistration => ErrorCode::InvalidRegistration,
+        RequestErrorCode::UnsupportedVersion => ErrorCode::UnsupportedVersion,
         RequestErrorCode::BrokerIdNotRegistered => ErrorCode::BrokerIdNotRegistered,
         RequestErrorCode::StaleBrokerEpoch => ErrorCode::StaleBrokerEpoch,
+        RequestErrorCode::FencedLeaderEpoch => ErrorCode::FencedLeaderEpoch,
+        RequestErrorCode::InvalidUpdateVersion => ErrorCode::InvalidUpdateVersion,
+        RequestErrorCode::IneligibleReplica => ErrorCode::IneligibleReplica,
+        RequestErrorCode::NewLeaderElected => ErrorCode::NewLeaderElected,
+        RequestErrorCode::ElectionNotNeeded => ErrorCode::ElectionNotNeeded,
+        RequestErrorCode::PreferredLeaderNotAvailable => ErrorCode::PreferredLeaderNotAvailable,
+        RequestErrorCode::EligibleLeadersNotAvailable => ErrorCode::EligibleLeadersNotAvailable,
+        RequestErrorCode::NoReassignmentInProgress => ErrorCode::NoReassignmentInProgress,
         RequestErrorCode::NotController => ErrorCode::NotController,
     }
 }

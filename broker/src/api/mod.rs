@@ -9,7 +9,9 @@
 mod answer;
 mod context;
 
+pub mod add_raft_voter;
 pub mod alter_configs;
+pub mod alter_partition_reassignments;
 pub mod api_versions;
 pub mod config_resource;
 pub mod create_partitions;
@@ -21,8 +23,10 @@ pub mod describe_cluster;
 pub mod describe_configs;
 pub mod describe_groups;
 pub mod describe_log_dirs;
+pub mod describe_quorum;
 pub mod describe_topic_partitions;
 pub mod duplicates;
+pub mod elect_leaders;
 pub mod fetch;
 pub mod find_coordinator;
 pub mod heartbeat;
@@ -35,14 +39,19 @@ pub mod list_offsets;
 pub mod list_partition_reassignments;
 pub mod metadata;
 pub mod metadata_errors;
+pub mod new_leaders;
 pub mod offset_commit;
 pub mod offset_delete;
 pub mod offset_fetch;
 pub mod offset_for_leader_epoch;
 pub mod partition_errors;
 pub mod produce;
+pub mod quorum_errors;
+pub mod remove_raft_voter;
 pub mod sync_group;
 pub mod topology;
+pub mod unregister_broker;
+pub mod update_features;
 
 pub use answer::{Answer, Outcome, Refusal, encode_answer, encode_answer_in};
 pub use context::{ConnectionInfo, RequestContext};
@@ -155,8 +164,16 @@ apis! {
         "As AlterConfigs.";
     DescribeCluster, describe_cluster, DescribeClusterRequest, 0..=2;
     DescribeTopicPartitions, describe_topic_partitions, DescribeTopicPartitionsRequest, 0..=0;
-    ListPartitionReassignments, list_partition_reassignments, ListPartitionReassignmentsRequest, 0..=0,
-        "Nothing moves yet: the answer is empty.";
+    AlterPartitionReassignments, alter_partition_reassignments, AlterPartitionReassignmentsRequest, 0..=1;
+    ListPartitionReassignments, list_partition_reassignments, ListPartitionReassignmentsRequest, 0..=0;
+    ElectLeaders, elect_leaders, ElectLeadersRequest, 0..=2;
+    DescribeQuorum, describe_quorum, DescribeQuorumRequest, 0..=2,
+        "Positions count entries of the metadata log, not its records.";
+    AddRaftVoter, add_raft_voter, AddRaftVoterRequest, 0..=1,
+        "Answered when the node is taken in; it votes once it has caught up.";
+    RemoveRaftVoter, remove_raft_voter, RemoveRaftVoterRequest, 0..=0;
+    UnregisterBroker, unregister_broker, UnregisterBrokerRequest, 0..=0;
+    UpdateFeatures, update_features, UpdateFeaturesRequest, 0..=2;
     InitProducerId, init_producer_id, InitProducerIdRequest, 0..=5,
         "A transactional id is refused.";
     DescribeLogDirs, describe_log_dirs, DescribeLogDirsRequest, 1..=5;
@@ -187,6 +204,17 @@ pub async fn dispatch(context: &RequestContext, body: &[u8]) -> Result<Outcome, 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn size<'a, Running>(_: fn(&'a RequestContext, &'a [u8]) -> Running) -> usize {
+        size_of::<Running>()
+    }
+
+    /// The allocator gives up to 1,032 bytes at once and searches for more. What waits is boxed, or each fetch pays for it.
+    #[test]
+    fn a_fetch_that_need_not_wait_is_small() {
+        let bytes = size(fetch::respond);
+        assert!(bytes <= 256, "{bytes} bytes");
+    }
 
     #[test]
     fn every_key_has_one_row_and_its_versions_lie_within_kafkas() {

@@ -46,10 +46,7 @@ fn find(
         Lookup::Offline => return Err(ErrorCode::KafkaStorageError),
         Lookup::Unknown => return Err(ErrorCode::UnknownTopicOrPartition),
     };
-    match partition_errors::of_epoch(asked.current_leader_epoch, partition.view().leader_epoch().0) {
-        ErrorCode::None => {}
-        fenced => return Err(fenced),
-    }
-    let end = partition.view().log().end_offset_for_epoch(LeaderEpoch(asked.leader_epoch));
+    partition_errors::check_leader(partition.view(), asked.current_leader_epoch)?;
+    let end = partition.view().end_of_epoch(LeaderEpoch(asked.leader_epoch));
     Ok(end.map(|end| (end.epoch.0, end.end_offset.0)))
 }

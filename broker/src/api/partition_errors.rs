@@ -5,7 +5,7 @@
 
 use logspine_protocol::batch::BatchError;
 use logspine_protocol::error::ErrorCode;
-use logspine_replica::AppendError;
+use logspine_replica::{AppendError, PartitionView};
 use logspine_storage::ReadError;
 
 use crate::partition::{PartitionError, WaitError};
@@ -74,7 +74,8 @@ pub fn of_wait(error: WaitError) -> ErrorCode {
     match error {
         WaitError::TimedOut => ErrorCode::RequestTimedOut,
         WaitError::Failed | WaitError::Refused => ErrorCode::KafkaStorageError,
-        WaitError::Closed => ErrorCode::NotLeaderOrFollower,
+        WaitError::NotEnoughReplicas => ErrorCode::NotEnoughReplicasAfterAppend,
+        WaitError::Closed | WaitError::LeadershipLost => ErrorCode::NotLeaderOrFollower,
     }
 }
 
@@ -85,8 +86,17 @@ pub fn of_read(error: &ReadError) -> ErrorCode {
     }
 }
 
+/// Whether this replica leads, in the epoch that the client believes in.
+pub fn check_leader(view: &PartitionView, believed: i32) -> Result<(), ErrorCode> {
+    match of_epoch(believed, view.leader_epoch().0) {
+        ErrorCode::None if view.is_leader() => Ok(()),
+        ErrorCode::None => Err(ErrorCode::NotLeaderOrFollower),
+        fenced => Err(fenced),
+    }
+}
+
 /// Fencing by the leader epoch that a client believes in (KIP-320); -1 believes nothing.
-pub fn of_epoch(believed: i32, current: i32) -> ErrorCode {
+fn of_epoch(believed: i32, current: i32) -> ErrorCode {
     match believed {
         -1 => ErrorCode::None,
         older if older < current => ErrorCode::FencedLeaderEpoch,

@@ -17,15 +17,16 @@ use logspine_protocol::batch::{self, BatchView, RecordFault, Refused};
 use logspine_protocol::compression::Codec;
 use logspine_protocol::error::ErrorCode;
 use logspine_protocol::messages::produce::{
-    BatchIndexAndErrorMessage, PartitionProduceData, PartitionProduceResponse, ProduceRequest,
-    ProduceResponse, TopicProduceData, TopicProduceResponse,
+    BatchIndexAndErrorMessage, LeaderIdAndEpoch, NodeEndpoint, PartitionProduceData,
+    PartitionProduceResponse, ProduceRequest, ProduceResponse, TopicProduceData, TopicProduceResponse,
 };
-use logspine_protocol::types::Offset;
+use logspine_protocol::types::{LeaderEpoch, Offset};
 use logspine_protocol::wire::{Message, Reader};
 use logspine_replica::{Appended, LeaderAppend};
 use tokio::sync::oneshot;
 use tracing::{debug, warn};
 
+use super::new_leaders::{self, NewLeaders, Node};
 use super::{Outcome, Refusal, RequestContext, duplicates, encode_answer, partition_errors};
 use crate::partition::{Lookup, PartitionError, PartitionHandle, Produced};
 
@@ -35,10 +36,13 @@ const ADMIN_CLIENT_ID: &str = "__admin_client";
 /// The first version whose clients can read zstd.
 const ZSTD_VERSION_MIN: i16 = 7;
 
+/// The first version that names the leader in an error.
+const CURRENT_LEADER_VERSION_MIN: i16 = 10;
+
 /// What a partition's answer waits for.
 enum Awaited {
-    /// The watermark.
-    Commit(Offset),
+    /// The watermark, while the leadership of that epoch lasts.
+    Commit(Offset, LeaderEpoch),
     /// A slow disk, and for acks=all the watermark after it.
     Append {
         appended: oneshot::Receiver<Result<Appended, PartitionError>>,
@@ -97,7 +101,8 @@ pub async fn respond(context: &RequestContext, body: &[u8]) -> Result<Outcome, R
     let mut responses = append_all(context, &request, &mut waiting).await;
     drop(turn);
     wait_all(context, &mut responses, waiting, deadline).await;
-    let response = ProduceResponse { responses, ..ProduceResponse::default() };
+    let node_endpoints = name_new_leaders(context, &mut responses);
+    let response = ProduceResponse { responses, node_endpoints, ..ProduceResponse::default() };
     if acks != 0 {
         return encode_answer(context, &response);
     }
@@ -172,7 +177,7 @@ async fn append_one(
         Produced::Now(appended) => {
             partition.traffic.appended(bytes_len, records);
             fill(&mut response, &appended);
-            (acks == -1).then_some(Awaited::Commit(appended.end_offset))
+            (acks == -1).then_some(Awaited::Commit(appended.end_offset, appended.leader_epoch))
         }
         Produced::Later(appended) => Some(Awaited::Append { appended, bytes: bytes_len, records, acks }),
     };
@@ -198,7 +203,8 @@ fn find(
     let topic_id = if by_id { Some(topic.topic_id) } else { registry.topic_id(&topic.name) };
     let lookup = topic_id.map_or(Lookup::Unknown, |topic_id| registry.lookup(topic_id, index));
     let (code, message) = match lookup {
-        Lookup::Here(partition) => return may_write(context, partition),
+        Lookup::Here(partition) if partition.view().is_leader() => return may_write(context, partition),
+        Lookup::Here(_) => (ErrorCode::NotLeaderOrFollower, "another broker leads the partition"),
         Lookup::Opening => (partition_errors::OPENING, "the partition is being recovered after a start"),
         Lookup::Offline => (ErrorCode::KafkaStorageError, "the partition's log cannot be opened"),
         Lookup::Unknown if by_id && context.broker.metadata.image().topic_by_id(topic.topic_id).is_none() => {
@@ -330,22 +336,24 @@ async fn wait_all(
 ) {
     for Pending { partition, awaited, topic, index } in waiting.first.into_iter().chain(waiting.more) {
         let response = &mut responses[topic].partition_responses[index];
-        let end_offset = match awaited {
-            Awaited::Commit(end_offset) => Ok(Some(end_offset)),
+        let appended = match awaited {
+            Awaited::Commit(end_offset, leader_epoch) => Ok(Some((end_offset, leader_epoch))),
             Awaited::Append { appended, bytes, records, acks } => {
                 wait_appended(&partition, appended, deadline).await.map(|appended| {
                     partition.traffic.appended(bytes, records);
                     fill(response, &appended);
-                    (acks == -1).then_some(appended.end_offset)
+                    (acks == -1).then_some((appended.end_offset, appended.leader_epoch))
                 })
             }
         };
-        let waited = match end_offset {
+        let waited = match appended {
             Ok(None) => continue,
-            Ok(Some(end_offset)) => partition.wait_committed(end_offset, deadline).await.map_err(|error| {
-                warn!(topic = %partition.topic, partition = partition.index, "appended but not committed: {error}");
-                Failure::new(partition_errors::of_wait(error), error.to_string())
-            }),
+            Ok(Some((end_offset, leader_epoch))) => {
+                partition.wait_committed(end_offset, leader_epoch, deadline).await.map_err(|error| {
+                    warn!(topic = %partition.topic, partition = partition.index, "appended but not committed: {error}");
+                    Failure::new(partition_errors::of_wait(error), error.to_string())
+                })
+            }
             Err(failure) => Err(failure),
         };
         let Err(failure) = waited else { continue };
@@ -354,6 +362,35 @@ async fn wait_all(
         response.base_offset = -1;
         response.error_message = Some(failure.message.into());
     }
+}
+
+/// Tells a client that asked the wrong broker whom to ask (KIP-951).
+fn name_new_leaders(
+    context: &RequestContext,
+    responses: &mut [TopicProduceResponse<'_>],
+) -> Vec<NodeEndpoint<'static>> {
+    let partitions = responses.iter().flat_map(|topic| &topic.partition_responses);
+    let mut codes = partitions.map(|partition| partition.error_code);
+    if context.api_version < CURRENT_LEADER_VERSION_MIN || !codes.any(new_leaders::is_about_leadership) {
+        return Vec::new();
+    }
+    let mut leaders = NewLeaders::of(context);
+    for topic in responses {
+        let topic_id = if topic.name.is_empty() { topic.topic_id } else { leaders.topic_id(&topic.name) };
+        let refused = topic.partition_responses.iter_mut();
+        for partition in refused.filter(|partition| new_leaders::is_about_leadership(partition.error_code)) {
+            if let Some((leader_id, leader_epoch)) = leaders.find(topic_id, partition.index) {
+                partition.current_leader = LeaderIdAndEpoch { leader_id, leader_epoch };
+            }
+        }
+    }
+    let endpoint = |(node_id, node): (i32, Node)| NodeEndpoint {
+        node_id,
+        host: node.host.into(),
+        port: node.port.into(),
+        rack: node.rack.map(Into::into),
+    };
+    leaders.nodes.into_iter().map(endpoint).collect()
 }
 
 /// Waits for a slow disk. Whether it takes the batch after the deadline is not known.

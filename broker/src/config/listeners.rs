@@ -41,8 +41,19 @@ struct Endpoint {
     port: u16,
 }
 
-/// The listeners of the broker role. `default` is used where `listeners` is not set.
-pub fn resolve(properties: &Properties, default: &str, hostname: &str) -> Result<Vec<Listener>, ConfigError> {
+/// Every listener of this process, by its role.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Resolved {
+    /// Those of the broker role.
+    pub broker: Vec<Listener>,
+    /// The first of the controller role, where the metadata quorum speaks; `None` if the file names none.
+    pub controller: Option<Listener>,
+    /// The listener of the broker role that brokers use among themselves.
+    pub inter_broker: ListenerName,
+}
+
+/// Sorts the listeners by role. `default` is used where `listeners` is not set.
+pub fn resolve(properties: &Properties, default: &str, hostname: &str) -> Result<Resolved, ConfigError> {
     let text = properties.get("listeners").map_or(default, String::as_str);
     let controller_names = names(properties, "controller.listener.names");
     let advertised = match properties.get("advertised.listeners") {
@@ -50,9 +61,13 @@ pub fn resolve(properties: &Properties, default: &str, hostname: &str) -> Result
         _ => Vec::new(),
     };
     let mut listeners: Vec<Listener> = Vec::new();
+    let mut controller = None;
     for endpoint in endpoints("listeners", text)? {
         require_plaintext(properties, &endpoint.name, "listeners")?;
         if controller_names.contains(&endpoint.name) {
+            if controller.is_none() {
+                controller = Some(advertise_controller(endpoint, &advertised, hostname)?);
+            }
             continue;
         }
         if listeners.iter().any(|other| other.name == endpoint.name) {
@@ -70,8 +85,20 @@ pub fn resolve(properties: &Properties, default: &str, hostname: &str) -> Result
             return Err(ConfigError::invalid("advertised.listeners", &endpoint.name.0, why));
         }
     }
-    inter_broker_listener(properties, &listeners)?;
-    Ok(listeners)
+    let inter_broker = inter_broker_listener(properties, &listeners)?;
+    Ok(Resolved { broker: listeners, controller, inter_broker })
+}
+
+/// As `advertise`; bound to every interface it is told by the host's name, for `controller.quorum.voters` may say more.
+fn advertise_controller(
+    own: Endpoint,
+    advertised: &[Endpoint],
+    hostname: &str,
+) -> Result<Listener, ConfigError> {
+    let host = own.host.clone();
+    let is_everywhere = matches!(host.as_str(), "0.0.0.0" | "::");
+    let named = Endpoint { host: if is_everywhere { String::new() } else { own.host }, ..own };
+    Ok(Listener { host, ..advertise(named, advertised, hostname)? })
 }
 
 fn advertise(own: Endpoint, advertised: &[Endpoint], hostname: &str) -> Result<Listener, ConfigError> {
@@ -87,18 +114,27 @@ fn advertise(own: Endpoint, advertised: &[Endpoint], hostname: &str) -> Result<L
     Ok(Listener { name: own.name, host: own.host, port: own.port, advertised_host, advertised_port })
 }
 
-/// `inter.broker.listener.name` must be one of ours; security.inter.broker.protocol must be PLAINTEXT.
-fn inter_broker_listener(properties: &Properties, listeners: &[Listener]) -> Result<(), ConfigError> {
+/// `inter.broker.listener.name` must be one of ours; security.inter.broker.protocol must be PLAINTEXT. Where no name is
+/// given it is PLAINTEXT, as in Kafka, or the first if there is none of that name.
+fn inter_broker_listener(
+    properties: &Properties,
+    listeners: &[Listener],
+) -> Result<ListenerName, ConfigError> {
     let key = "security.inter.broker.protocol";
     if let Some(protocol) = properties.get(key).filter(|protocol| !protocol.eq_ignore_ascii_case("PLAINTEXT"))
     {
         return Err(ConfigError::security(key, format!("only PLAINTEXT is supported, not {protocol}")));
     }
-    let Some(name) = properties.get("inter.broker.listener.name") else { return Ok(()) };
-    if listeners.iter().any(|listener| listener.name.0.eq_ignore_ascii_case(name.trim())) {
-        return Ok(());
+    let named = |name: &str| {
+        let found = listeners.iter().find(|listener| listener.name.0.eq_ignore_ascii_case(name.trim()));
+        found.map(|listener| listener.name.clone())
+    };
+    match properties.get("inter.broker.listener.name") {
+        Some(name) => named(name).ok_or_else(|| {
+            ConfigError::invalid("inter.broker.listener.name", name, "the name of one of the listeners")
+        }),
+        None => Ok(named("PLAINTEXT").unwrap_or_else(|| listeners[0].name.clone())),
     }
-    Err(ConfigError::invalid("inter.broker.listener.name", name, "the name of one of the listeners"))
 }
 
 fn require_plaintext(properties: &Properties, name: &ListenerName, key: &str) -> Result<(), ConfigError> {
@@ -166,20 +202,20 @@ mod tests {
         pairs.iter().map(|(key, value)| (key.to_string(), value.to_string())).collect()
     }
 
-    fn resolved(pairs: &[(&str, &str)]) -> Result<Vec<Listener>, ConfigError> {
+    fn resolved(pairs: &[(&str, &str)]) -> Result<Resolved, ConfigError> {
         resolve(&properties(pairs), "PLAINTEXT://:9092", "box.example")
     }
 
     #[test]
     fn an_empty_host_opens_every_interface_and_advertises_the_hosts_name() {
-        let listeners = resolved(&[]).unwrap();
+        let listeners = resolved(&[]).unwrap().broker;
         assert_eq!((listeners[0].host.as_str(), listeners[0].port), ("", 9092));
         assert_eq!(listeners[0].advertised_host, "box.example");
     }
 
     #[test]
-    fn kafkas_combined_mode_file_serves_the_broker_listener_only() {
-        let listeners = resolved(&[
+    fn kafkas_combined_mode_file_has_a_listener_for_each_role() {
+        let resolved = resolved(&[
             ("listeners", "PLAINTEXT://:9092,CONTROLLER://:9093"),
             ("controller.listener.names", "CONTROLLER"),
             ("inter.broker.listener.name", "PLAINTEXT"),
@@ -187,8 +223,11 @@ mod tests {
             ("listener.security.protocol.map", "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL"),
         ])
         .unwrap();
-        assert_eq!(listeners.len(), 1);
-        assert_eq!(listeners[0].advertised_host, "localhost");
+        assert_eq!(resolved.broker.len(), 1);
+        assert_eq!(resolved.broker[0].advertised_host, "localhost");
+        let controller = resolved.controller.unwrap();
+        assert_eq!((controller.advertised_host.as_str(), controller.port), ("box.example", 9093));
+        assert_eq!(&*resolved.inter_broker.0, "PLAINTEXT");
     }
 
     #[test]
@@ -221,7 +260,7 @@ mod tests {
 
     #[test]
     fn an_ipv6_address_loses_its_brackets() {
-        let listeners = resolved(&[("listeners", "PLAINTEXT://[::1]:9092")]).unwrap();
+        let listeners = resolved(&[("listeners", "PLAINTEXT://[::1]:9092")]).unwrap().broker;
         assert_eq!(listeners[0].host, "::1");
     }
 }

@@ -53,7 +53,7 @@ fn what_cannot_be_honoured_stops_the_start_in_words() {
         ("log.dirs=/a,/b", "2 directories"),
         ("process.roles=broker", "broker,controller"),
         ("process.roles=broker,zookeeper", "zookeeper"),
-        ("controller.quorum.voters=1@a:1,2@b:1", "2 voters"),
+        ("node.id=1\ncontroller.quorum.voters=1@a:1,2@b:1", "controller.listener.names"),
         ("node.id=3\ncontroller.quorum.voters=1@a:1", "node.id=3"),
         ("num.partitions=none", "num.partitions=none"),
         ("node.id=1\nbroker.id=2", "node.id=1"),

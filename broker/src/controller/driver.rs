@@ -1,30 +1,47 @@
 //! The one thread that owns the metadata log.
 //!
-//! It takes what waits in the queue, decides about each request, makes all of it durable with one sync (group
-//! commit), publishes the new image, and only then answers. A metadata log that cannot be written promises nothing
-//! more: changes are refused, the last image is served. If the disk had only refused a write, each later request
-//! first opens the log again, as a restart would; after a failed sync only a restart does. The wall clock is read here and goes inward as an argument.
+//! It takes what waits in the queue (requests, messages of other voters, ticks), decides about each, makes all of it
+//! durable with one sync (group commit), and hands the new image with the answers to the carrier. A metadata log that
+//! cannot be written promises nothing more: changes are refused, the last image is served. If the disk had only refused a
+//! write, each later request first opens the log again, as a restart would; after a failed sync only a restart does. The
+//! clock is read here and goes inward as an argument.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::AtomicI64;
 use std::thread::JoinHandle;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwap;
-use logspine_cluster::metadata::{Input, MetadataImage, Outcome, Reply, Request};
+use logspine_cluster::metadata::{
+    CLUSTER_METADATA_TOPIC_NAME, Input, MetadataImage, Outcome, Reply, Request,
+};
+use logspine_cluster::quorum::{Member, Message, NodeId};
 use logspine_protocol::types::{BrokerId, Offset};
 use logspine_replica::metadata_log::{MetadataLog, MetadataLogError};
 use tokio::sync::{mpsc, oneshot, watch};
 use tracing::{debug, error, info};
 
+use super::METADATA_PARTITION;
+use super::carrier::{Carrier, Shown, Starter};
+use super::conversation::Members;
 use super::handle::{MetadataHandle, ProposeError};
 use super::producer_ids::ProducerIds;
 use super::publisher::Publisher;
+use super::quorum::{QuorumAnswer, QuorumRequest};
+use super::route::{Leadership, Route};
+use super::salvage::note_others;
+use super::witness::Witness;
 use crate::clock;
+use crate::lifecycle::Lifecycle;
+use crate::partition::{Recovery, Registry, disk_error};
+use crate::peers::{Inbound, PeerEvent};
 
 /// Requests that may wait for the driver; whoever comes later waits before the queue.
-const QUEUE_LEN: usize = 1024;
-/// Requests that share one sync.
+const QUEUE_LEN: usize = 4096;
+/// Between two attempts to open a log that the disk had refused.
+const REOPEN_AFTER: Duration = Duration::from_secs(1);
+/// Commands that share one sync.
 const BATCH_LEN: usize = 256;
 
 /// Who waits for what became of a request.
@@ -41,17 +58,31 @@ pub enum Command {
         deadline: Option<Instant>,
         answer: Answer,
     },
+    Message(Message),
+    /// `TICK` has passed.
+    Tick,
+    Peer(NodeId, PeerEvent),
+    Quorum {
+        request: QuorumRequest,
+        answer: oneshot::Sender<QuorumAnswer>,
+    },
     Stop,
 }
 
-/// The running thread.
+/// The running threads.
 pub struct ControllerThread {
     commands: mpsc::Sender<Command>,
     thread: JoinHandle<()>,
+    starter: Starter,
 }
 
 impl ControllerThread {
-    /// Lets the driver answer what it has taken, closes the metadata log, and waits for the thread. Blocks.
+    /// Has the partitions of this broker opened, and every later change carried out. Blocks until that has begun.
+    pub fn carry_out(&self, publisher: Publisher, lifecycle: &Arc<Lifecycle>) -> std::io::Result<Recovery> {
+        self.starter.begin(publisher, lifecycle)
+    }
+
+    /// Lets the driver answer what it has taken, closes the metadata log, and waits for the threads. Blocks.
     pub fn stop(self) {
         let _ = self.commands.blocking_send(Command::Stop);
         if self.thread.join().is_err() {
@@ -60,64 +91,106 @@ impl ControllerThread {
     }
 }
 
-/// Starts the thread over a log whose image is already published.
-pub fn spawn(
-    log: MetadataLog,
-    open_log: OpenLog,
-    publisher: Publisher,
-    broker: BrokerId,
-    broker_epoch: i64,
-) -> std::io::Result<(MetadataHandle, ControllerThread)> {
+/// What the threads are started with.
+pub struct Spawn {
+    pub log: MetadataLog,
+    pub open_log: OpenLog,
+    pub partitions: Arc<Registry>,
+    pub broker: BrokerId,
+    pub cluster_id: String,
+    pub inbound: Option<Inbound>,
+    pub acquaintances: Vec<Member>,
+}
+
+/// Starts the threads; the image is that of an empty log until the first commit.
+pub fn spawn(spawn: Spawn) -> std::io::Result<(MetadataHandle, ControllerThread)> {
+    let Spawn { log, open_log, partitions, broker, cluster_id, inbound, acquaintances } = spawn;
     let (commands, queue) = mpsc::channel(QUEUE_LEN);
     let image = Arc::new(ArcSwap::from_pointee(log.image().clone()));
-    let (published, publications) = watch::channel(0);
+    let (index, published) = watch::channel(0);
+    let carrier = Carrier::start(Shown { image: Arc::clone(&image), index })?;
+    let starter = carrier.starter();
+    let (leadership, leaders) = watch::channel(Leadership::default());
+    let members = inbound.map(|inbound| Members::new(inbound, &commands, cluster_id, acquaintances));
     let handle = MetadataHandle {
-        image: Arc::clone(&image),
-        published: publications,
-        commands: commands.clone(),
-        broker,
-        broker_epoch,
+        image,
+        published,
+        route: Route {
+            broker,
+            commands: commands.clone(),
+            leaders,
+            peers: members.as_ref().map(Members::peers),
+        },
+        broker_epoch: Arc::new(AtomicI64::new(-1)),
         producer_ids: Arc::new(ProducerIds::default()),
     };
-    let published_index = log.raft().quorum().committed_index();
-    let waiting = BTreeMap::new();
-    let log = Life::Up(Box::new(log));
-    let driver =
-        Driver { log, open_log, publisher, image, published, published_index, waiting, next_token: 1 };
+    if let Some(members) = &members {
+        members.serve(handle.clone());
+    }
+    let driver = Driver {
+        log: Life::Up(Box::new(log)),
+        open_log,
+        partitions,
+        carrier,
+        members,
+        broker,
+        leadership,
+        witness: Witness::default(),
+        leader_heard: None,
+        gone: BTreeSet::new(),
+        carried_index: 0,
+        waiting: BTreeMap::new(),
+        next_token: NOBODY + 1,
+    };
     let thread =
         std::thread::Builder::new().name("controller".to_owned()).spawn(move || driver.run(queue))?;
-    Ok((handle, ControllerThread { commands, thread }))
+    Ok((handle, ControllerThread { commands, thread, starter }))
 }
+
+/// The token of requests that the driver makes itself.
+const NOBODY: u64 = 0;
 
 /// The log, or why there is none.
 enum Life {
     Up(Box<MetadataLog>),
-    Down { reason: Arc<str>, durable_end: Offset, may_reopen: bool },
+    Down { reason: Arc<str>, durable_end: Offset, may_reopen: bool, retry_at: Instant },
 }
 
 struct Driver {
     log: Life,
     open_log: OpenLog,
-    publisher: Publisher,
-    image: Arc<ArcSwap<MetadataImage>>,
-    published: watch::Sender<u64>,
-    /// Up to where the log was carried out.
-    published_index: u64,
-    /// Who waits for the reply with this token. At most `BATCH_LEN`: every round answers all that it took.
+    partitions: Arc<Registry>,
+    carrier: Carrier,
+    /// `None` for a quorum that nobody can join.
+    members: Option<Members>,
+    broker: BrokerId,
+    /// Who leads, as everybody here sees it.
+    leadership: watch::Sender<Leadership>,
+    witness: Witness,
+    /// The last leader that was another node, and when it spoke.
+    leader_heard: Option<(BrokerId, i64)>,
+    /// Nodes whose hosts say that nobody listens.
+    gone: BTreeSet<NodeId>,
+    /// Up to where the log was handed to the carrier.
+    carried_index: u64,
+    /// Who waits for the reply with this token. Bounded by the appends that the log holds uncommitted.
     waiting: BTreeMap<u64, Answer>,
     next_token: u64,
 }
 
 impl Driver {
     fn run(mut self, mut queue: mpsc::Receiver<Command>) {
+        // A single voter leads from here on.
+        self.round(&mut Vec::new());
         let mut batch = Vec::with_capacity(BATCH_LEN);
         while queue.blocking_recv_many(&mut batch, BATCH_LEN) > 0 {
             let stops = batch.iter().any(|command| matches!(command, Command::Stop));
-            self.round(batch.drain(..));
+            self.round(&mut batch);
             if stops {
                 break;
             }
         }
+        self.carrier.stop();
         let Life::Up(log) = self.log else { return };
         match log.close() {
             Ok(()) => info!("the metadata log is closed"),
@@ -125,46 +198,157 @@ impl Driver {
         }
     }
 
-    fn round(&mut self, commands: impl Iterator<Item = Command>) {
-        self.reopen();
-        let asked = commands.filter_map(|command| match command {
-            Command::Propose { request, deadline, answer } => Some((request, deadline, answer)),
-            Command::Stop => None,
+    fn round(&mut self, commands: &mut Vec<Command>) {
+        self.reopen(commands);
+        let mut replies = Vec::new();
+        for command in commands.drain(..) {
+            replies.extend(self.take(command));
+        }
+        loop {
+            match self.advance() {
+                Some(committed) => replies.extend(committed),
+                None => return,
+            }
+            if !self.follow_leadership() {
+                break;
+            }
+        }
+        self.carry(replies);
+    }
+
+    /// Has the log written, sent and committed. `None` if there is none any more.
+    fn advance(&mut self) -> Option<Vec<Reply>> {
+        let members = &self.members;
+        let Life::Up(log) = &mut self.log else { return None };
+        let advanced = log.advance(&mut |message| {
+            if let Some(members) = members {
+                members.send(&message);
+            }
         });
+        advanced.inspect_err(|error| self.go_down(error)).ok()
+    }
+
+    /// Acts on one command; replies that rest on nothing new are returned.
+    fn take(&mut self, command: Command) -> Vec<Reply> {
+        let Command::Propose { request, deadline, answer } = command else {
+            self.listen(command);
+            return Vec::new();
+        };
         let log = match &mut self.log {
             Life::Up(log) => log,
             Life::Down { reason, .. } => {
-                asked.for_each(|(_, _, answer)| refuse(answer, reason));
-                return;
+                refuse(answer, reason);
+                return Vec::new();
             }
         };
-        let mut replies = Vec::new();
-        for (request, deadline, answer) in asked {
-            if deadline.is_some_and(|deadline| deadline <= Instant::now()) {
-                let _ = answer.send(Err(ProposeError::TimedOut));
-                continue;
-            }
-            let token = self.next_token;
-            self.next_token += 1;
-            self.waiting.insert(token, answer);
-            replies.extend(log.submit(clock::steady_ms(), Input { token, request }));
+        if deadline.is_some_and(|deadline| deadline <= Instant::now()) {
+            let _ = answer.send(Err(ProposeError::TimedOut));
+            return Vec::new();
         }
-        match log.advance() {
-            Ok(committed) => replies.extend(committed),
-            Err(error) => return self.go_down(&error),
-        }
-        self.publish();
-        replies.into_iter().for_each(|reply| self.answer(reply));
+        let token = self.next_token;
+        self.next_token += 1;
+        self.waiting.insert(token, answer);
+        log.submit(clock::steady_ms(), Input { token, request })
     }
 
-    /// Tries to get a log that had to be given up.
-    fn reopen(&mut self) {
-        let Life::Down { durable_end, may_reopen: true, .. } = &self.log else { return };
+    /// What other nodes and the clock say.
+    fn listen(&mut self, command: Command) {
+        let Life::Up(log) = &mut self.log else { return };
+        match command {
+            Command::Message(message) => {
+                self.witness.hear(clock::wall_ms(), message.from);
+                if log.leader() == Some(message.from) {
+                    self.leader_heard = Some((BrokerId(message.from), clock::steady_ms()));
+                }
+                if let Err(refusal) = log.step(message) {
+                    debug!("a message of the quorum is not taken: {refusal}");
+                }
+            }
+            Command::Tick => {
+                log.tick();
+                if log.is_leader() {
+                    self.decide(Request::Tick);
+                }
+            }
+            Command::Peer(node_id, event) => self.hear_of(node_id, event),
+            Command::Quorum { request, answer } => {
+                // Nobody listens when the client's connection is gone.
+                let _ = answer.send(self.witness.answer(log, request));
+            }
+            Command::Propose { .. } | Command::Stop => {}
+        }
+    }
+
+    fn hear_of(&mut self, node_id: NodeId, event: PeerEvent) {
+        let Life::Up(log) = &mut self.log else { return };
+        match event {
+            PeerEvent::Connected => drop(self.gone.remove(&node_id)),
+            PeerEvent::Unreachable => {
+                log.unreachable(node_id);
+                if log.leader() == Some(node_id) {
+                    // Those who still hear it do not vote.
+                    log.leader_is_gone();
+                }
+            }
+            PeerEvent::Gone => {
+                self.gone.insert(node_id);
+                log.unreachable(node_id);
+                if log.leader() == Some(node_id) {
+                    info!(node_id, "the process of the active controller is gone");
+                    log.leader_is_gone();
+                }
+                self.bury(node_id);
+            }
+        }
+    }
+
+    /// Has the broker of a process that is gone fenced, if this node leads.
+    fn bury(&mut self, node_id: NodeId) {
+        let Life::Up(log) = &self.log else { return };
+        if let Some(broker) = log.image().broker(BrokerId(node_id)).filter(|_| log.is_leader()) {
+            let (broker_id, broker_epoch) = (broker.id, broker.epoch);
+            self.decide(Request::BrokerGone { broker_id, broker_epoch });
+        }
+    }
+
+    /// A request of the driver's own, for whose answer nobody waits.
+    fn decide(&mut self, request: Request) {
+        let Life::Up(log) = &mut self.log else { return };
+        let _ = log.submit(clock::steady_ms(), Input { token: NOBODY, request });
+    }
+
+    /// Says who leads now, and begins a reign of our own. True if there is news.
+    fn follow_leadership(&mut self) -> bool {
+        let Life::Up(log) = &mut self.log else { return false };
+        let now = Leadership { leader: log.leader().map(BrokerId), term: log.raft().quorum().term() };
+        if *self.leadership.borrow() == now {
+            return false;
+        }
+        if log.is_leader() {
+            info!(term = now.term, "this node is the active controller");
+            let before = self.leader_heard.take();
+            self.decide(Request::LeadershipBegan { before });
+            // Whoever went with the last controller, or before it noticed.
+            Vec::from_iter(self.gone.clone()).into_iter().for_each(|node_id| self.bury(node_id));
+        } else if let Some(leader) = now.leader {
+            info!(term = now.term, "node {leader} is the active controller");
+        }
+        self.leadership.send_replace(now);
+        true
+    }
+
+    /// Tries to get a log that had to be given up: whenever somebody asks, and among several voters every second.
+    fn reopen(&mut self, commands: &[Command]) {
+        let Life::Down { durable_end, may_reopen: true, retry_at, .. } = &mut self.log else { return };
+        let is_asked = commands.iter().any(|command| matches!(command, Command::Propose { .. }));
+        if !is_asked && Instant::now() < *retry_at {
+            return;
+        }
+        *retry_at = Instant::now() + REOPEN_AFTER;
         match (self.open_log)(*durable_end) {
             Ok(log) => {
                 info!("the metadata log takes changes again");
                 self.log = Life::Up(Box::new(log));
-                self.publish();
             }
             Err(error) => debug!("the metadata log still takes no changes: {error}"),
         }
@@ -175,37 +359,41 @@ impl Driver {
         let Life::Up(log) = &self.log else { return };
         let durable_end = log.raft().recovery_point();
         error!("the metadata log takes no changes; topics are served as they are: {error}");
-        self.publisher.disk_failed(error);
+        if let Some(error) = disk_error(error) {
+            self.partitions.disk().failed(error);
+        }
         let reason: Arc<str> = error.to_string().into();
         std::mem::take(&mut self.waiting).into_values().for_each(|answer| refuse(answer, &reason));
-        self.log = Life::Down { reason, durable_end, may_reopen: error.is_refused_write() };
+        let (may_reopen, retry_at) = (error.is_refused_write(), Instant::now() + REOPEN_AFTER);
+        self.log = Life::Down { reason, durable_end, may_reopen, retry_at };
+        // Among several voters another one will lead; on its own this one goes on refusing.
+        let leader = self.members.is_none().then_some(self.broker);
+        self.leadership.send_replace(Leadership { leader, term: 0 });
     }
 
-    fn publish(&mut self) {
+    /// Hands over what was committed, and the answers that follow from it.
+    fn carry(&mut self, replies: Vec<Reply>) {
         let Life::Up(log) = &self.log else { return };
-        self.publisher.note_recovery_point(log.raft().recovery_point());
-        let committed_index = log.raft().quorum().committed_index();
-        if committed_index == self.published_index {
-            return;
+        let recovery_point = log.raft().recovery_point();
+        self.partitions.note_recovery_point(CLUSTER_METADATA_TOPIC_NAME, METADATA_PARTITION, recovery_point);
+        let index = log.committed_index();
+        let is_news = index != self.carried_index;
+        if self.members.as_mut().is_some_and(|members| members.follow(log.members())) {
+            note_others(self.partitions.log_dir(), log.members().iter().count() > 1);
         }
-        self.published_index = committed_index;
-        let before = self.image.load_full();
-        let after = log.image();
-        let delta = after.topics_since(&before);
-        self.publisher.before_image(&before, after, &delta);
-        self.image.store(Arc::new(after.clone()));
-        self.publisher.after_image(&delta);
-        self.published.send_modify(|count| *count += 1);
-    }
-
-    fn answer(&mut self, reply: Reply) {
-        if let Some(waiting) = self.waiting.remove(&reply.token) {
-            // Nobody listens when the client's connection is gone.
-            let _ = waiting.send(reply.result.map_err(ProposeError::Refused));
+        self.carried_index = index;
+        let image: Option<(MetadataImage, u64)> = is_news.then(|| (log.image().clone(), index));
+        let held = replies.into_iter().filter_map(|reply| {
+            let answer = self.waiting.remove(&reply.token)?;
+            Some((answer, reply.result.map_err(ProposeError::Refused)))
+        });
+        let held: Vec<_> = held.collect();
+        if image.is_some() || !held.is_empty() {
+            self.carrier.carry(image, held);
         }
     }
 }
 
 fn refuse(answer: Answer, reason: &Arc<str>) {
-    let _ = answer.send(Err(ProposeError::NotWritable { reason: Arc::clone(reason) }));
+    let _ = answer.send(Err(ProposeError::NotWritable { reason: reason.to_string() }));
 }

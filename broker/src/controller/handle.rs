@@ -1,23 +1,26 @@
 //! What the rest of the broker holds of the controller: the image, and a way to ask for changes.
 //!
 //! The image is the committed one, and everything in it that concerns this broker is carried out: a topic that is
-//! seen here has its local partitions open, or, after a start, opening. Reading it takes no lock. The queue to the driver is bounded; whoever
-//! proposes waits for room in it.
+//! seen here has its local partitions open, or, after a start, opening. Reading it takes no lock. Whoever proposes need
+//! not know who leads: `route` does.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Instant;
 
 use arc_swap::ArcSwap;
 use logspine_cluster::metadata::{MetadataImage, Outcome, Request, RequestError};
 use logspine_protocol::types::BrokerId;
+use serde::{Deserialize, Serialize};
 use thiserror::Error;
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::watch;
 
-use super::driver::Command;
 use super::producer_ids::ProducerIds;
+use super::quorum::{NoLeader, QuorumAnswer, QuorumRequest};
+use super::route::{Decided, Route};
 
 /// Why a change was not made.
-#[derive(Debug, Clone, PartialEq, Eq, Error)]
+#[derive(Debug, Clone, PartialEq, Eq, Error, Serialize, Deserialize)]
 pub enum ProposeError {
     /// The whole request was refused.
     #[error(transparent)]
@@ -27,7 +30,7 @@ pub enum ProposeError {
     TimedOut,
     /// The metadata log takes no writes; whether the change was made is not known.
     #[error("no change of topics, configurations or brokers is possible: {reason}")]
-    NotWritable { reason: Arc<str> },
+    NotWritable { reason: String },
     /// The broker stops; whether the change was made is not known.
     #[error("the controller has stopped")]
     Stopped,
@@ -37,10 +40,10 @@ pub enum ProposeError {
 #[derive(Clone)]
 pub struct MetadataHandle {
     pub(super) image: Arc<ArcSwap<MetadataImage>>,
+    /// Up to which index of the log the image is carried out.
     pub(super) published: watch::Receiver<u64>,
-    pub(super) commands: mpsc::Sender<Command>,
-    pub(super) broker: BrokerId,
-    pub(super) broker_epoch: i64,
+    pub(super) route: Route,
+    pub(super) broker_epoch: Arc<AtomicI64>,
     pub(super) producer_ids: Arc<ProducerIds>,
 }
 
@@ -63,10 +66,17 @@ impl MetadataHandle {
     }
 
     async fn send(&self, request: Request, deadline: Option<Instant>) -> Result<Outcome, ProposeError> {
-        let (answer, answered) = oneshot::channel();
-        let command = Command::Propose { request, deadline, answer };
-        self.commands.send(command).await.map_err(|_| ProposeError::Stopped)?;
-        answered.await.map_err(|_| ProposeError::Stopped)?
+        let Decided { outcome, index } = self.route.send(request, deadline).await;
+        // Another node decided: what it did must be seen here before anybody is told.
+        let mut published = self.published.clone();
+        published.wait_for(|published| *published >= index).await.map_err(|_| ProposeError::Stopped)?;
+        outcome
+    }
+
+    /// Decides about a request that another node sent, if this one leads.
+    pub(super) async fn decide(&self, request: Request) -> Decided {
+        let outcome = self.route.ask_driver(request, None).await.outcome;
+        Decided { outcome, index: *self.published.borrow() }
     }
 
     /// A receiver that changes with every publication.
@@ -74,14 +84,24 @@ impl MetadataHandle {
         self.published.clone()
     }
 
-    /// This broker's id.
-    pub fn broker(&self) -> BrokerId {
-        self.broker
+    /// The leader of the metadata quorum, as far as this node knows.
+    pub fn active_controller(&self) -> Option<BrokerId> {
+        self.route.leaders.borrow().leader
     }
 
-    /// The epoch of this process's registration.
+    /// Asks the leader of the metadata quorum about the quorum itself, or for a change of it.
+    pub async fn quorum(&self, request: QuorumRequest, deadline: Instant) -> Result<QuorumAnswer, NoLeader> {
+        self.route.ask_quorum(request, deadline).await
+    }
+
+    /// This broker's id.
+    pub fn broker(&self) -> BrokerId {
+        self.route.broker
+    }
+
+    /// The epoch of this process's registration; -1 before the first.
     pub fn broker_epoch(&self) -> i64 {
-        self.broker_epoch
+        self.broker_epoch.load(Ordering::Acquire)
     }
 
     /// Producer ids that no other producer has.

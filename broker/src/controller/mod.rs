@@ -1,45 +1,57 @@
-//! The controller inside this broker: it owns the metadata log, decides, publishes, and answers.
+//! The controller inside this broker: it owns the metadata log, decides while it leads, publishes, and answers.
 //!
-//! `start` replays the log, registers this broker, has the local partitions opened, and hands the log to one
-//! thread (`driver`). Everybody else holds a `MetadataHandle`: the committed image without a lock, and `propose`,
-//! which returns once the change is durable *and* carried out here. `publisher` carries images out to the local
-//! partitions; `strays` and `misplaced` look after directories that no topic claims or that have
-//! another's name; `producer_ids` hands out producer ids.
+//! `start` opens the log, registers this broker with the active controller, wherever that is, and has the local
+//! partitions opened. One thread owns the log (`driver`), another carries committed images out to the local partitions
+//! (`carrier`, `publisher`), so that the quorum never waits for a disk full of partitions. Everybody else holds a
+//! `MetadataHandle`: the image without a lock, and `propose`, which finds the active controller and returns once the
+//! change is durable *and* carried out here. `conversation` is what other nodes hear and say; `heartbeat` keeps this
+//! broker registered; `strays` and `misplaced` look after directories that no topic claims or that have another's name;
+//! `salvage` opens the metadata log, also one that was lost; `producer_ids` hands out producer ids.
 //! Kafka: `QuorumController`, `BrokerMetadataPublisher`, `BrokerLifecycleManager`.
 
+mod carrier;
+mod conversation;
 mod driver;
 mod handle;
+mod heartbeat;
 mod misplaced;
 mod producer_ids;
 mod publisher;
+mod quorum;
 mod registration;
+mod route;
+mod salvage;
 mod strays;
 #[cfg(test)]
 mod tests;
+mod witness;
 
 use std::sync::Arc;
 
+use futures::executor::block_on;
 use logspine_cluster::metadata::configs::{ConfigError, validate_file};
-use logspine_cluster::metadata::{
-    CLUSTER_METADATA_TOPIC_NAME, Input, MetadataImage, Outcome, Request, RequestError, Settings,
-};
-use logspine_cluster::quorum::QuorumConfig;
+use logspine_cluster::metadata::{MetadataImage, RequestError, Settings};
+use logspine_cluster::quorum::{Member, QuorumConfig};
 use logspine_protocol::types::BrokerId;
 use logspine_replica::metadata_log::{MetadataLog, MetadataLogError};
-use logspine_replica::raft_log::OpenRaftLog;
+use logspine_replica::raft_log::{OpenRaftLog, SNAPSHOT_INTERVAL_BYTES};
 use logspine_storage::StorageError;
 use thiserror::Error;
 use tracing::warn;
 
 use crate::clock;
 use crate::config::BrokerConfig;
-use crate::identity::{self, Identity};
+use crate::identity::{Identity, IdentityError};
 use crate::lifecycle::Lifecycle;
 use crate::partition::{Recovery, Registry};
+use crate::peers::Inbound;
 
+pub use conversation::TICK;
 pub use driver::ControllerThread;
 pub use handle::{MetadataHandle, ProposeError};
+pub use heartbeat::Heartbeat;
 pub use producer_ids::ProducerIds;
+pub use quorum::{Description, NoLeader, QuorumAnswer, QuorumRequest, Standing};
 
 /// The only partition of `__cluster_metadata`.
 const METADATA_PARTITION: i32 = 0;
@@ -48,8 +60,15 @@ const METADATA_PARTITION: i32 = 0;
 pub struct Start {
     pub config: Arc<BrokerConfig>,
     pub identity: Identity,
+    pub quorum: QuorumConfig,
     pub partitions: Arc<Registry>,
     pub lifecycle: Arc<Lifecycle>,
+    /// The controller listener; `None` for a quorum that nobody can join.
+    pub inbound: Option<Inbound>,
+    /// Whom to ask to be taken in; empty for a node that belongs to the cluster.
+    pub acquaintances: Vec<Member>,
+    /// The epoch of the registration before, if its process stopped cleanly.
+    pub previous_broker_epoch: Option<i64>,
 }
 
 /// Why there is no controller, and so no broker.
@@ -61,15 +80,23 @@ pub enum StartError {
     Storage(#[from] StorageError),
     #[error("this broker cannot be registered: {0}")]
     Register(RequestError),
+    #[error("this broker cannot be registered: {0}")]
+    NoController(ProposeError),
+    #[error("{0}")]
+    Stranger(String),
     #[error("the configuration is not valid: {0}")]
     Config(ConfigError),
-    #[error("the only voter of the metadata quorum did not become its leader")]
-    NotLeader,
     #[error(
-        "{directory} holds {partitions} partition(s), but its metadata log is empty, so nobody can say whose they \
-         are; restore __cluster_metadata-0 from a copy of the directory, or use an empty directory"
+        "the metadata log was damaged ({damage}) and is kept as {kept}; start again: the other brokers have the metadata"
     )]
-    MetadataMissing { directory: String, partitions: usize },
+    MetadataSetAside { damage: String, kept: String },
+    #[error(
+        "this broker lost its metadata log ({reason}), and other brokers of its cluster have the metadata; name them in \
+         controller.quorum.bootstrap.servers"
+    )]
+    MetadataElsewhere { reason: String },
+    #[error(transparent)]
+    Identity(#[from] IdentityError),
     #[error("cannot draw a random id: {0}")]
     Random(std::io::Error),
     #[error("cannot start a thread: {0}")]
@@ -80,47 +107,78 @@ pub enum StartError {
 pub struct Started {
     pub metadata: MetadataHandle,
     pub controller: ControllerThread,
+    pub heartbeat: Heartbeat,
     pub recovery: Recovery,
 }
 
-/// Replays, registers, begins to open the local partitions, and starts the thread. Blocks until the metadata is there.
+/// Opens the log, starts the threads, registers, and begins to open the local partitions. Blocks until the metadata is
+/// there: in a quorum of several until a majority of it is.
 pub fn start(start: Start) -> Result<Started, StartError> {
-    let Start { config, identity, partitions, lifecycle } = start;
+    let Start {
+        config,
+        identity,
+        quorum,
+        partitions,
+        lifecycle,
+        inbound,
+        acquaintances,
+        previous_broker_epoch,
+    } = start;
     check_file(&config)?;
     let broker = BrokerId(identity.node_id);
-    let open_log = opener(&config, &identity, &partitions);
-    let durable_end = partitions.recovery_point_at_start(CLUSTER_METADATA_TOPIC_NAME, METADATA_PARTITION);
-    let mut log = open_log(durable_end)?;
-    if !log.is_leader() {
-        return Err(StartError::NotLeader);
+    let me = quorum.me.clone();
+    let open_log = opener(&config, quorum, &partitions);
+    let log = match config.quorum.peers.is_empty() {
+        true => salvage::Alone {
+            config: &config,
+            identity: &identity,
+            partitions: &partitions,
+            open_log: &open_log,
+        }
+        .open()?,
+        false => salvage::open_among_others(&identity, &partitions, &open_log, !acquaintances.is_empty())?,
+    };
+    let (metadata, controller) = driver::spawn(driver::Spawn {
+        log,
+        open_log,
+        partitions: Arc::clone(&partitions),
+        broker,
+        cluster_id: identity.cluster_id.clone(),
+        inbound,
+        acquaintances: acquaintances.clone(),
+    })
+    .map_err(StartError::Thread)?;
+    if !acquaintances.is_empty() {
+        block_on(metadata.route.join(&me, config.quorum.names_this_node(), &acquaintances));
     }
-    strays::check_metadata_is_there(log.image(), partitions.log_dir())?;
-    let broker_epoch = register(&mut log, &config, &identity)?;
-    strays::set_aside(log.image(), broker, &partitions)?;
+    let registration = registration::Registration::new(&config, &identity, previous_broker_epoch)?;
+    let heartbeat = heartbeat::register(
+        registration,
+        metadata.clone(),
+        Arc::clone(&partitions),
+        config.quorum.heartbeat_interval,
+    )?;
+    strays::set_aside(&metadata.image(), broker, &partitions)?;
     let publisher = publisher::Publisher::new(broker, &config, partitions);
-    publisher.note_recovery_point(log.raft().recovery_point());
-    let recovery = publisher.publish_first(log.image(), &lifecycle).map_err(StartError::Thread)?;
-    let (metadata, controller) =
-        driver::spawn(log, open_log, publisher, broker, broker_epoch).map_err(StartError::Thread)?;
-    Ok(Started { metadata, controller, recovery })
+    let recovery = controller.carry_out(publisher, &lifecycle).map_err(StartError::Thread)?;
+    Ok(Started { metadata, controller, heartbeat, recovery })
 }
 
 /// How the metadata log is opened, at the start and whenever the disk had refused a write.
-fn opener(config: &BrokerConfig, identity: &Identity, partitions: &Registry) -> driver::OpenLog {
+fn opener(config: &BrokerConfig, quorum: QuorumConfig, partitions: &Registry) -> driver::OpenLog {
     let disk = Arc::clone(partitions.log_dir().disk());
     let data_dir = partitions.log_dir().path().to_path_buf();
-    let (node_id, file) = (identity.node_id, config.properties.clone());
+    let file = config.properties.clone();
     Box::new(move |recovery_point| {
         let open = OpenRaftLog {
             disk: Arc::clone(&disk),
             data_dir: data_dir.clone(),
             recovery_point,
-            quorum: QuorumConfig::single(node_id),
+            quorum: quorum.clone(),
+            snapshot_interval_bytes: SNAPSHOT_INTERVAL_BYTES,
             now_ms: clock::steady_ms(),
         };
-        let mut log = MetadataLog::open(open, Settings { file: file.clone() })?;
-        log.advance()?;
-        Ok(log)
+        MetadataLog::open(open, Settings { file: file.clone() })
     })
 }
 
@@ -134,19 +192,6 @@ fn check_file(config: &BrokerConfig) -> Result<(), StartError> {
         }
     }
     Ok(())
-}
-
-/// A request before the driver's thread exists.
-fn register(log: &mut MetadataLog, config: &BrokerConfig, identity: &Identity) -> Result<i64, StartError> {
-    let incarnation_id = identity::random_id().map_err(StartError::Random)?;
-    let request = Request::RegisterBroker(registration::registration(config, identity, incarnation_id));
-    let mut replies = log.submit(clock::steady_ms(), Input { token: 0, request });
-    replies.extend(log.advance()?);
-    match replies.pop().map(|reply| reply.result) {
-        Some(Ok(Outcome::BrokerRegistered { epoch })) => Ok(epoch),
-        Some(Err(refusal)) => Err(StartError::Register(refusal)),
-        _ => Err(StartError::NotLeader),
-    }
 }
 
 /// Whether the image was ever written to: an empty one knows no broker.

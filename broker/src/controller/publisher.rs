@@ -1,27 +1,24 @@
 //! From an image to the partitions of this broker: opens, configures and deletes what changed between two images.
 //!
-//! New and changed partitions are opened before the image is shown to anybody; deleted ones go after it was. A
-//! partition that cannot be opened is offline and hinders no other. Those of a start are opened behind the image, by
+//! Every partition that names this broker among its replicas lives here, as leader or as follower. New and changed ones
+//! are opened before the image is shown to anybody; deleted ones, and those that moved away, go after it was. A partition that cannot be opened is offline and hinders no other. Those of a start are opened behind the image, by
 //! the threads of `partition/recovery.rs`. Kafka: `BrokerMetadataPublisher`.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use logspine_cluster::metadata::configs::{ConfigMap, TopicConfig, broker_number};
+use logspine_cluster::metadata::configs::{ConfigMap, broker_number};
 use logspine_cluster::metadata::{
-    CLUSTER_METADATA_TOPIC_NAME, ConfigResource, MetadataImage, Partition, ResourceType, Topic, TopicsDelta,
-    is_internal,
+    ConfigResource, MetadataImage, Partition, ResourceType, Topic, TopicsDelta, is_internal,
 };
-use logspine_protocol::types::{BrokerId, Offset, PartitionIndex};
-use logspine_replica::LeaderWord;
-use logspine_replica::metadata_log::MetadataLogError;
+use logspine_protocol::types::{BrokerId, PartitionIndex};
+use logspine_replica::Role;
 
-use super::METADATA_PARTITION;
 use crate::clock;
 use crate::config::BrokerConfig;
 use crate::lifecycle::Lifecycle;
-use crate::partition::{PartitionSpec, Recovery, Registry, disk_error};
+use crate::partition::{PartitionSpec, Recovery, Registry};
 
 const LAG_TIME_MAX_MS_DEFAULT: i64 = 30_000;
 
@@ -37,18 +34,6 @@ impl Publisher {
     pub fn new(broker: BrokerId, config: &BrokerConfig, partitions: Arc<Registry>) -> Self {
         let threads = config.log_dir.num_recovery_threads;
         Self { broker, file: config.properties.clone(), partitions, threads }
-    }
-
-    /// The metadata log is durable up to here; the next checkpoint says so.
-    pub fn note_recovery_point(&self, durable_end: Offset) {
-        self.partitions.note_recovery_point(CLUSTER_METADATA_TOPIC_NAME, METADATA_PARTITION, durable_end);
-    }
-
-    /// The disk refused a write of the metadata log.
-    pub fn disk_failed(&self, error: &MetadataLogError) {
-        if let Some(error) = disk_error(error) {
-            self.partitions.disk().failed(error);
-        }
     }
 
     /// Everything that lives here is known from now on, opened behind our back, and counted for `/status`. Groups
@@ -75,14 +60,27 @@ impl Publisher {
         }
     }
 
-    /// What is left to do once nobody can find the old topics any more.
-    pub fn after_image(&self, delta: &TopicsDelta) {
+    /// What is left to do once nobody can find the old topics and replicas any more.
+    pub fn after_image(&self, before: &MetadataImage, delta: &TopicsDelta) {
         for topic in &delta.removed {
             self.partitions.delete_topic(topic.topic_id);
         }
+        for topic in &delta.changed {
+            let Some(known) = before.topic_by_id(topic.topic_id) else { continue };
+            let was_here = known.partitions.iter().filter(|(_, partition)| self.is_here(partition));
+            for (index, _) in was_here {
+                if !topic.partitions.get(index).is_some_and(|partition| self.is_here(partition)) {
+                    self.partitions.delete_partition(topic.topic_id, index.0);
+                }
+            }
+        }
     }
 
-    /// The partitions that this broker leads and that are new or changed.
+    fn is_here(&self, partition: &Partition) -> bool {
+        partition.replicas.contains(&self.broker)
+    }
+
+    /// The partitions that live here and that are new or changed.
     fn specs(
         &self,
         before: &MetadataImage,
@@ -101,12 +99,17 @@ impl Publisher {
             let mut changed = topic
                 .partitions
                 .iter()
-                .filter(|(index, partition)| partition.leader == self.broker && !is_known(index, partition))
+                .filter(|(index, partition)| self.is_here(partition) && !is_known(index, partition))
                 .peekable();
             if changed.peek().is_some() {
                 let config = Arc::new(after.topic_config(&topic.name, self.broker, &self.file));
-                specs.extend(changed.map(|(index, partition)| {
-                    spec(topic, Arc::clone(&config), (*index, partition), lag_time_max_ms)
+                let min_insync_replicas = usize::try_from(config.min_insync_replicas).unwrap_or(1);
+                specs.extend(changed.map(|(index, partition)| PartitionSpec {
+                    topic: Arc::clone(&topic.name),
+                    topic_id: topic.topic_id,
+                    index: index.0,
+                    role: Role::of(partition, self.broker, min_insync_replicas, lag_time_max_ms),
+                    config: Arc::clone(&config),
                 }));
             }
         }
@@ -118,8 +121,7 @@ impl Publisher {
         let next = AtomicUsize::new(0);
         let work = || {
             while let Some(spec) = specs.get(next.fetch_add(1, Ordering::Relaxed)) {
-                // The registry logs a failure and remembers the partition as offline.
-                let _ = self.partitions.open(clock::steady_ms(), spec.clone());
+                self.partitions.tell(clock::steady_ms(), spec.clone());
             }
         };
         std::thread::scope(|scope| {
@@ -143,21 +145,4 @@ impl Publisher {
         let names: BTreeSet<&str> = of_topics.map(|resource| resource.name.as_str()).collect();
         names.into_iter().filter_map(|name| after.topic_by_name(name)).collect()
     }
-}
-
-fn spec(
-    topic: &Topic,
-    config: Arc<TopicConfig>,
-    (index, partition): (PartitionIndex, &Partition),
-    lag_time_max_ms: i64,
-) -> PartitionSpec {
-    let leader = LeaderWord {
-        leader_epoch: partition.leader_epoch,
-        partition_epoch: partition.partition_epoch,
-        replicas: partition.replicas.clone(),
-        isr: partition.isr.clone(),
-        min_insync_replicas: usize::try_from(config.min_insync_replicas).unwrap_or(1),
-        lag_time_max_ms,
-    };
-    PartitionSpec { topic: Arc::clone(&topic.name), topic_id: topic.topic_id, index: index.0, config, leader }
 }

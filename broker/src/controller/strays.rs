@@ -14,23 +14,10 @@ use logspine_storage::{LogDir, StorageError};
 use tracing::{error, info, warn};
 
 use super::misplaced::{self, Rename, Survey};
-use super::{StartError, is_new};
 use crate::partition::Registry;
 
 /// File systems end a name here.
 const NAME_BYTES_MAX: usize = 255;
-
-/// An empty metadata log beside partitions is a lost one: with it every partition would be a stray.
-pub fn check_metadata_is_there(image: &MetadataImage, log_dir: &LogDir) -> Result<(), StartError> {
-    if !is_new(image) {
-        return Ok(());
-    }
-    let partitions = of_topics(log_dir.contents()?.partitions).count();
-    if partitions == 0 {
-        return Ok(());
-    }
-    Err(StartError::MetadataMissing { directory: log_dir.path().display().to_string(), partitions })
-}
 
 /// Renames what no topic claims, frees what a deletion left behind, and puts right what lies under a wrong name.
 pub fn set_aside(image: &MetadataImage, broker: BrokerId, partitions: &Registry) -> Result<(), StorageError> {

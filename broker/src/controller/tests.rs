@@ -4,14 +4,15 @@ use std::path::Path;
 use std::sync::Arc;
 
 use logspine_cluster::metadata::{
-    AlterOp, ConfigResource, IncrementalAlteration, NewPartitions, NewTopic, RequestErrorCode,
-    ResourceIncrementalAlteration, TopicRef,
+    AlterOp, ConfigResource, IncrementalAlteration, NewPartitions, NewTopic, Outcome, Request,
+    RequestErrorCode, ResourceIncrementalAlteration, TopicRef,
 };
 use logspine_protocol::types::{LeaderEpoch, PartitionIndex, TopicId};
 use logspine_storage::{LogDir, RealDisk};
 
 use super::*;
 use crate::config::properties;
+use crate::identity;
 use crate::metrics::Metrics;
 use crate::partition::{Checkpoints, Committer, CommitterThread};
 
@@ -36,11 +37,15 @@ impl Node {
             Arc::new(Registry::new(log_dir, committer.committer(), checkpoints, broker, 86_400_000));
         let lifecycle = Arc::new(Lifecycle::new(0));
         let (config, partitions_given) = (Arc::new(config), Arc::clone(&partitions));
-        let Started { metadata, controller, recovery } = start(Start {
+        let Started { metadata, controller, recovery, .. } = start(Start {
             config,
+            quorum: QuorumConfig::single(identity.node_id),
             identity,
             partitions: partitions_given,
             lifecycle: Arc::clone(&lifecycle),
+            inbound: None,
+            acquaintances: Vec::new(),
+            previous_broker_epoch: None,
         })?;
         recovery.wait();
         Ok(Node { metadata, partitions, controller, committer, lifecycle })
@@ -184,15 +189,22 @@ fn a_directory_that_no_topic_claims_is_set_aside_and_kept() {
 }
 
 #[test]
-fn partitions_without_their_metadata_log_stop_the_start() {
+fn a_lost_metadata_log_is_written_anew_unless_others_have_it() {
     let dir = tempfile::tempdir().unwrap();
+    let id = |node: &Node| node.metadata.image().topic_by_name("orders").unwrap().topic_id;
     let node = Node::start(dir.path());
     node.create("orders", 2).unwrap();
+    let before = id(&node);
     node.stop();
     std::fs::remove_dir_all(dir.path().join("__cluster_metadata-0")).unwrap();
+    std::fs::write(dir.path().join("metadata.shared"), "").unwrap();
     let refused = Node::try_start(dir.path(), "").map(|_| ()).unwrap_err();
-    assert!(matches!(refused, StartError::MetadataMissing { partitions: 2, .. }), "{refused}");
-    assert!(dir.path().join("orders-0").exists());
+    assert!(matches!(refused, StartError::MetadataElsewhere { .. }), "{refused}");
+    std::fs::remove_file(dir.path().join("metadata.shared")).unwrap();
+    let node = Node::start(dir.path());
+    assert_eq!(id(&node), before);
+    assert_eq!(node.metadata.image().topic_by_name("orders").unwrap().partitions.len(), 2);
+    node.stop();
 }
 
 #[test]

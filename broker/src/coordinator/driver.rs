@@ -13,7 +13,7 @@ use logspine_cluster::group::{
     GroupConfig, GroupRecord, GroupRequest, GroupResponse, GroupShard, Input, Reply, Token,
 };
 use logspine_protocol::error::ErrorCode;
-use logspine_protocol::types::Offset;
+use logspine_protocol::types::{LeaderEpoch, Offset};
 use logspine_replica::state_log::{Refused, StateLog};
 use logspine_replica::{AppendError, LeaderAppend, group_log};
 use logspine_storage::AppendError as LogAppendError;
@@ -24,6 +24,9 @@ use super::timers::Deadlines;
 use crate::clock;
 use crate::partition::{PartitionError, PartitionHandle, WaitError};
 
+#[cfg(test)]
+mod tests;
+
 /// `offsets.commit.timeout.ms`: how long a request may wait for the disk before it is told to try again.
 const COMMIT_TIMEOUT: Duration = Duration::from_millis(5_000);
 /// How long the task that waits for the watermark waits in one go.
@@ -33,6 +36,8 @@ const FOLLOW_TIMEOUT: Duration = Duration::from_secs(3_600);
 pub(super) struct Shard {
     index: i32,
     partition: Arc<PartitionHandle>,
+    /// Under which this broker led the partition when the shard was made: what it holds is true while that lasts.
+    leader_epoch: LeaderEpoch,
     state: Mutex<State>,
     deadlines: Arc<Deadlines>,
 }
@@ -73,7 +78,9 @@ impl Shard {
             is_followed: false,
             life: Life::Serving,
         };
-        Arc::new(Shard { index, partition, state: Mutex::new(state), deadlines: Arc::clone(deadlines) })
+        let leader_epoch = partition.view().leader_epoch();
+        let deadlines = Arc::clone(deadlines);
+        Arc::new(Shard { index, partition, leader_epoch, state: Mutex::new(state), deadlines })
     }
 
     pub(super) fn index(&self) -> i32 {
@@ -84,11 +91,23 @@ impl Shard {
         &self.partition
     }
 
+    /// Waits until everything below `end_offset` is committed, while this broker leads.
+    pub(super) async fn wait_committed(
+        &self,
+        end_offset: Offset,
+        patience: Duration,
+    ) -> Result<(), WaitError> {
+        self.partition.wait_committed(end_offset, self.leader_epoch, Instant::now() + patience).await
+    }
+
     /// Whether this shard is the right one for that replica: it stands on it, not on an earlier one of the same
-    /// name, and has not resigned from it, unless for good (a log that cannot be loaded is not tried again).
+    /// name or before another broker led it, and has not resigned from it, unless for good (a log that cannot be loaded
+    /// is not tried again).
     pub(super) fn serves_from(&self, partition: &Arc<PartitionHandle>) -> bool {
         let may_come_back = || self.state.lock().life == Life::Resigned && partition.is_healthy();
-        Arc::ptr_eq(&self.partition, partition) && !may_come_back()
+        Arc::ptr_eq(&self.partition, partition)
+            && partition.view().has_led_since(self.leader_epoch)
+            && !may_come_back()
     }
 
     /// Looks at the machine, under the lock.
@@ -177,10 +196,13 @@ impl Shard {
         self.deadlines.set(self.index, None);
     }
 
-    /// Answers what the watermark has passed, and names the next deadline.
+    /// Answers what the watermark has passed, and names the next deadline. Under another leader it passes that one's
+    /// records: who waits then is refused by `follow`.
     fn release(&self, state: &mut State) {
-        let released = state.log.committed(self.partition.view().high_watermark());
-        state.deliver(released, None);
+        if let Some(committed) = self.partition.view().high_watermark_since(self.leader_epoch) {
+            let released = state.log.committed(committed);
+            state.deliver(released, None);
+        }
         self.deadlines.set(self.index, state.log.next_deadline_ms());
     }
 
@@ -197,8 +219,10 @@ impl Shard {
                     return;
                 }
             }
-            let waited = self.partition.wait_committed(committed + 1, Instant::now() + FOLLOW_TIMEOUT).await;
-            if let Err(error @ (WaitError::Failed | WaitError::Refused | WaitError::Closed)) = waited {
+            let waited = self.wait_committed(committed + 1, FOLLOW_TIMEOUT).await;
+            if let Err(error) = waited
+                && !matches!(error, WaitError::TimedOut | WaitError::NotEnoughReplicas)
+            {
                 tracing::warn!(partition = self.index, "the group coordinator resigns: {error}");
                 let mut state = self.state.lock();
                 self.resign_locked(&mut state, Life::Resigned);

@@ -13,6 +13,7 @@ use logspine_replica::group_log::GroupLog;
 
 use super::Coordinator;
 use super::driver::Shard;
+use crate::partition::WaitError;
 
 /// Patience with a watermark that does not come: the disk is stuck, and each round says so.
 const WATERMARK_PATIENCE: Duration = Duration::from_secs(30);
@@ -32,11 +33,9 @@ impl Coordinator {
         let Ok(_permit) = Arc::clone(&self.inner.loads).acquire_owned().await else { return };
         let started = Instant::now();
         let end = shard.partition().view().log_end_offset();
-        while let Err(error) =
-            shard.partition().wait_committed(end, Instant::now() + WATERMARK_PATIENCE).await
-        {
+        while let Err(error) = shard.wait_committed(end, WATERMARK_PATIENCE).await {
             tracing::warn!(partition = shard.index(), "groups cannot be loaded yet: {error}");
-            if !shard.partition().is_healthy() {
+            if error == WaitError::LeadershipLost || !shard.partition().is_healthy() {
                 return shard.resign();
             }
         }

@@ -53,18 +53,13 @@ impl Coordinator {
         let config = &self.inner.config.group;
         let brokers = image.brokers().filter(|broker| !broker.fenced).count();
         let brokers = i16::try_from(brokers).unwrap_or(i16::MAX).max(1);
-        let set = |name: &str, value: String| (name.to_owned(), Some(value));
         NewTopic {
             name: GROUP_METADATA_TOPIC_NAME.to_owned(),
             topic_id,
             num_partitions: config.offsets_topic_num_partitions,
             replication_factor: config.offsets_topic_replication_factor.min(brokers),
             assignments: Vec::new(),
-            configs: vec![
-                set("cleanup.policy", "compact".to_owned()),
-                set("compression.type", "producer".to_owned()),
-                set("segment.bytes", config.offsets_topic_segment_bytes.to_string()),
-            ],
+            configs: config.offsets_topic_configs().map(|(name, value)| (name, Some(value))).to_vec(),
         }
     }
 }

@@ -9,6 +9,7 @@ use logspine_cluster::group::request::*;
 use logspine_cluster::group::response::*;
 use logspine_cluster::group::{GroupRequest, GroupResponse};
 use logspine_cluster::metadata::{NewTopic, Request, TopicRef};
+use logspine_cluster::quorum::QuorumConfig;
 use logspine_protocol::error::ErrorCode;
 use logspine_protocol::types::{BrokerId, TopicId};
 use logspine_storage::disk::Disk;
@@ -53,9 +54,13 @@ impl Bench {
         ));
         let started = controller::start(controller::Start {
             config: Arc::clone(&config),
+            quorum: QuorumConfig::single(identity.node_id),
             identity,
             partitions: Arc::clone(&partitions),
             lifecycle: Arc::new(Lifecycle::new(0)),
+            inbound: None,
+            acquaintances: Vec::new(),
+            previous_broker_epoch: None,
         })
         .unwrap();
         started.recovery.wait();
@@ -110,7 +115,7 @@ impl Bench {
     }
 }
 
-fn commit(topic: &str, topic_id: TopicId, offset: i64) -> GroupRequest {
+pub(super) fn commit(topic: &str, topic_id: TopicId, offset: i64) -> GroupRequest {
     let offset = OffsetToCommit {
         topic: topic.into(),
         topic_id,

@@ -4,7 +4,7 @@
 //! do. The others are counted by what is in force at the end, so that the report can name what was not taken. A
 //! metadata transaction (KIP-866) counts once it has ended. Kafka: `MetadataDelta`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use logspine_cluster::metadata::{
@@ -24,8 +24,6 @@ const METADATA_VERSION_MAX: i16 = 30;
 #[derive(Debug, Default)]
 pub struct KafkaMetadata {
     pub image: MetadataImage,
-    /// By broker: its log directories, as long as it is registered.
-    pub brokers: BTreeMap<BrokerId, Vec<TopicId>>,
     pub controllers: BTreeSet<i32>,
     pub log_end: LogEnd,
     left_out: LeftOut,
@@ -59,6 +57,16 @@ impl KafkaMetadata {
         }
     }
 
+    /// The image as of the last record before a damage; all of it if there is none.
+    pub fn before_damage(dir: &Path) -> MetadataImage {
+        let mut metadata = KafkaMetadata::default();
+        match metadata_log::read(dir, Tail::MayBeTorn, |offset, record| metadata.take(offset, record)) {
+            Ok(_) => {}
+            Err(error) => tracing::warn!("metadata is known up to here: {error}"),
+        }
+        metadata.image
+    }
+
     fn take(&mut self, offset: Offset, bytes: &[u8]) -> Result<(), KafkaError> {
         let foreign = |reason: String| KafkaError::MetadataForeign { offset: offset.0, reason };
         let record = schema::MetadataRecord::decode(bytes).map_err(|error| foreign(error.to_string()))?;
@@ -74,7 +82,7 @@ impl KafkaMetadata {
                 self.transaction.get_or_insert_default().push((offset, bytes.to_vec()));
             }
             record => match MetadataRecord::decode(bytes) {
-                Ok(ours) => self.replay(&ours),
+                Ok(ours) => self.image.replay(&ours),
                 Err(RecordCodecError::Decode(error)) => return Err(foreign(error.to_string())),
                 Err(_) => self.leave_out(record),
             },
@@ -82,21 +90,10 @@ impl KafkaMetadata {
         Ok(())
     }
 
-    fn replay(&mut self, record: &MetadataRecord) {
-        if let MetadataRecord::RegisterBroker(broker) = record {
-            self.brokers.insert(broker.id, broker.log_dirs.clone());
-        }
-        self.image.replay(record);
-    }
-
     fn leave_out(&mut self, record: schema::MetadataRecord<'_>) {
         use schema::MetadataRecord as Record;
         let left_out = &mut self.left_out;
         match record {
-            Record::UnregisterBroker(r) => drop(self.brokers.remove(&BrokerId(r.broker_id))),
-            Record::BrokerRegistrationChange(r) if !r.log_dirs.is_empty() => {
-                self.brokers.insert(BrokerId(r.broker_id), r.log_dirs);
-            }
             Record::RegisterController(r) => drop(self.controllers.insert(r.controller_id)),
             Record::AccessControlEntry(r) => drop(left_out.acls.insert(r.id)),
             Record::RemoveAccessControlEntry(r) => drop(left_out.acls.remove(&r.id)),
@@ -129,7 +126,7 @@ impl KafkaMetadata {
                     left_out.configs.remove(&config)
                 };
             }
-            // Who is fenced, and which replicas may lead: decided anew by whoever serves the partitions.
+            // Which replicas may lead is decided anew by whoever serves the partitions.
             _ => {}
         }
     }

@@ -2,11 +2,13 @@
 //!
 //! Names are kafka_exporter's and the JMX exporter's. Families are written one after the other, so the list of
 //! partitions is walked once per family; nothing is allocated per series. Offsets are those that consumers
-//! see: `current` is the high watermark, `oldest` the log start.
+//! see: `current` is the high watermark, `oldest` the log start. Who leads and who is in sync is the metadata's word.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use logspine_cluster::metadata::{MetadataImage, Partition};
+use logspine_protocol::types::{BrokerId, PartitionIndex};
 use logspine_storage::files_set_aside;
 
 use super::Exposition;
@@ -16,10 +18,13 @@ use crate::partition::{DiskState, PartitionHandle};
 pub fn write(page: &mut Exposition, broker: &Broker) {
     let mut partitions = broker.partitions.all();
     partitions.sort_by(|a, b| (&a.topic, a.index).cmp(&(&b.topic, b.index)));
+    let image = broker.metadata.image();
+    let standings: Vec<_> = partitions.iter().map(|partition| Standing::of(&image, partition)).collect();
     offsets(page, &partitions);
-    leadership(page, broker, &partitions);
+    leadership(page, &partitions, &standings);
+    following(page, &partitions);
     traffic(page, &partitions);
-    cluster(page, broker, &partitions);
+    cluster(page, broker, &partitions, &standings);
     cold(page, broker, &partitions);
     disk(page, broker, &partitions);
 }
@@ -70,19 +75,61 @@ fn offsets(page: &mut Exposition, partitions: &Partitions) {
     per_partition(page, partitions, end, |partition| partition.view().log_end_offset().0);
 }
 
-fn leadership(page: &mut Exposition, broker: &Broker, partitions: &Partitions) {
-    let node = i64::from(broker.node_id());
-    let families: [(&'static str, i64); 7] = [
-        ("kafka_topic_partition_leader", node),
-        ("kafka_topic_partition_leader_is_preferred", 1),
-        ("kafka_topic_partition_replicas", 1),
-        ("kafka_topic_partition_in_sync_replica", 1),
-        ("kafka_topic_partition_under_replicated_partition", 0),
-        ("kafka_cluster_partition_atminisr", 1),
-        ("kafka_cluster_partition_underminisr", 0),
+/// What the metadata says of a partition, for those that live here; nothing of one that was deleted a moment ago.
+struct Standing {
+    leader: i64,
+    is_preferred: bool,
+    replicas: usize,
+    in_sync: usize,
+    min_in_sync: usize,
+}
+
+impl Standing {
+    fn of(image: &MetadataImage, handle: &PartitionHandle) -> Standing {
+        let topic = image.topic_by_id(handle.topic_id);
+        let partition = topic.and_then(|topic| topic.partitions.get(&PartitionIndex(handle.index)));
+        let none = Partition { leader: BrokerId(-1), ..Partition::default() };
+        let partition = partition.unwrap_or(&none);
+        let min_in_sync = usize::try_from(handle.config().min_insync_replicas).unwrap_or(1);
+        Standing {
+            leader: i64::from(partition.leader.0),
+            is_preferred: partition.replicas.first() == Some(&partition.leader),
+            replicas: partition.replicas.len(),
+            in_sync: partition.isr.len(),
+            // Kafka: no more than there are replicas.
+            min_in_sync: min_in_sync.min(partition.replicas.len()),
+        }
+    }
+
+    fn is_under_replicated(&self) -> bool {
+        self.in_sync < self.replicas
+    }
+
+    fn is_under_min_isr(&self) -> bool {
+        self.in_sync < self.min_in_sync
+    }
+}
+
+/// A family, and what it says of one partition.
+type Figure = (&'static str, fn(&Standing) -> i64);
+
+fn leadership(page: &mut Exposition, partitions: &Partitions, standings: &[Standing]) {
+    let families: [Figure; 7] = [
+        ("kafka_topic_partition_leader", |standing| standing.leader),
+        ("kafka_topic_partition_leader_is_preferred", |standing| standing.is_preferred.into()),
+        ("kafka_topic_partition_replicas", |standing| standing.replicas as i64),
+        ("kafka_topic_partition_in_sync_replica", |standing| standing.in_sync as i64),
+        ("kafka_topic_partition_under_replicated_partition", |standing| {
+            standing.is_under_replicated().into()
+        }),
+        ("kafka_cluster_partition_atminisr", |standing| (standing.in_sync == standing.min_in_sync).into()),
+        ("kafka_cluster_partition_underminisr", |standing| standing.is_under_min_isr().into()),
     ];
     for (family, value) in families {
-        per_partition(page, partitions, family, |_| value);
+        page.family(family);
+        for (partition, standing) in partitions.iter().zip(standings) {
+            page.sample(&[("topic", &partition.topic), ("partition", &partition.index)], value(standing));
+        }
     }
 }
 
@@ -133,8 +180,21 @@ fn cold(page: &mut Exposition, broker: &Broker, partitions: &Partitions) {
     }
 }
 
+/// How far replicas that follow are behind.
+fn following(page: &mut Exposition, partitions: &Partitions) {
+    let mut lag_max = 0;
+    page.family("kafka_server_fetcherlagmetrics_consumerlag");
+    for partition in partitions.iter().filter(|partition| !partition.view().is_leader()) {
+        let lag = partition.lag();
+        lag_max = lag_max.max(lag);
+        page.sample(&[("topic", &partition.topic), ("partition", &partition.index)], lag);
+    }
+    page.family("kafka_server_replicafetchermanager_maxlag");
+    page.sample(&[], lag_max);
+}
+
 /// Figures of the whole broker and cluster.
-fn cluster(page: &mut Exposition, broker: &Broker, partitions: &Partitions) {
+fn cluster(page: &mut Exposition, broker: &Broker, partitions: &Partitions, standings: &[Standing]) {
     let mut topics: BTreeMap<&str, usize> = BTreeMap::new();
     for partition in partitions {
         *topics.entry(&partition.topic).or_default() += 1;
@@ -143,27 +203,37 @@ fn cluster(page: &mut Exposition, broker: &Broker, partitions: &Partitions) {
     for (topic, count) in &topics {
         page.sample(&[("topic", topic)], count);
     }
+    let image = broker.metadata.image();
     page.family("kafka_brokers");
-    page.sample(&[], 1);
+    page.sample(&[], image.brokers().filter(|broker| !broker.fenced).count());
     page.family("kafka_broker_info");
-    for listener in broker.config.listeners.iter().take(1) {
-        let address = format!("{}:{}", listener.advertised_host, listener.advertised_port);
-        page.sample(&[("id", &broker.node_id()), ("address", &address)], 1);
+    for known in image.brokers() {
+        if let Some(endpoint) = known.endpoints.first() {
+            let address = format!("{}:{}", endpoint.host, endpoint.port);
+            page.sample(&[("id", &known.id), ("address", &address)], 1);
+        }
     }
+    let led = partitions.iter().zip(standings).filter(|(partition, _)| partition.view().is_leader());
+    let count = |holds: fn(&Standing) -> bool| led.clone().filter(|(_, standing)| holds(standing)).count();
     let closed = broker.partitions.offline().len();
     let offline = closed + partitions.iter().filter(|partition| !partition.is_healthy()).count();
     let gauges: [(&'static str, usize); 8] = [
         ("kafka_server_replicamanager_partitioncount", partitions.len()),
-        ("kafka_server_replicamanager_leadercount", partitions.len()),
-        ("kafka_server_replicamanager_underreplicatedpartitions", 0),
-        ("kafka_server_replicamanager_underminisrpartitioncount", 0),
+        ("kafka_server_replicamanager_leadercount", led.clone().count()),
+        ("kafka_server_replicamanager_underreplicatedpartitions", count(Standing::is_under_replicated)),
+        ("kafka_server_replicamanager_underminisrpartitioncount", count(Standing::is_under_min_isr)),
         ("kafka_server_replicamanager_offlinereplicacount", offline),
         ("kafka_controller_kafkacontroller_activecontrollercount", 1),
-        ("kafka_controller_kafkacontroller_offlinepartitionscount", offline),
+        ("kafka_controller_kafkacontroller_offlinepartitionscount", leaderless(&image) + offline),
         ("kafka_log_logmanager_offlinelogdirectorycount", 0),
     ];
     for (family, value) in gauges {
         page.family(family);
         page.sample(&[], value);
     }
+}
+
+fn leaderless(image: &MetadataImage) -> usize {
+    let partitions = image.topics().flat_map(|topic| topic.partitions.values());
+    partitions.filter(|partition| partition.leader == BrokerId(-1)).count()
 }

@@ -23,7 +23,7 @@ use tokio::time::{Sleep, sleep_until};
 use tracing::{debug, info, warn};
 
 use super::frame_reader::{Frame, FrameError, FrameReader};
-use super::in_flight::InFlight;
+use super::in_flight::{InFlight, Running};
 use super::request_memory::RequestMemory;
 use super::response_writer::ResponseWriter;
 use crate::api::{self, ConnectionInfo, Outcome, Refusal, RequestContext};
@@ -74,6 +74,13 @@ struct Finished {
     frame: Option<Frame>,
     api_key: ApiKey,
     received_at: Instant,
+}
+
+impl Finished {
+    fn of(outcome: Result<Outcome, Refusal>, frame: Frame, context: &RequestContext) -> Finished {
+        let (api_key, received_at) = (context.api_key, context.received_at);
+        Finished { outcome, frame: Some(frame), api_key, received_at }
+    }
 }
 
 pub struct Connection {
@@ -194,8 +201,7 @@ impl Connection {
             }
             let Some(frame) = self.reader.take()? else { break };
             self.last_request = Instant::now();
-            let request = Box::pin(self.request(frame)?);
-            let mut request = Some(request);
+            let mut request = Some(self.request(frame)?);
             let in_flight = &mut self.in_flight;
             poll_fn(|context| {
                 if let Some(request) = request.take() {
@@ -213,7 +219,7 @@ impl Connection {
     }
 
     /// Reads the header of a frame and makes the future that carries it out.
-    fn request(&mut self, frame: Frame) -> Result<impl Future<Output = Finished> + Send + use<>, End> {
+    fn request(&mut self, frame: Frame) -> Result<Running<Finished>, End> {
         let mut reader = Reader::new(frame.payload());
         let header = RequestHeader::decode(&mut reader).map_err(|error| End::Header(error.to_string()))?;
         let body_bytes = reader.remaining();
@@ -232,10 +238,18 @@ impl Connection {
             received_at: self.last_request,
             buffer: Mutex::new(std::mem::take(&mut self.spare_answer)),
         };
-        Ok(async move {
-            let payload = frame.payload();
-            let outcome = api::dispatch(&context, &payload[payload.len() - body_bytes..]).await;
-            Finished { outcome, frame: Some(frame), api_key, received_at: context.received_at }
+        let body_at = frame.payload().len() - body_bytes;
+        // A fetch takes a third of the memory that the largest request does, and the allocator has that at once.
+        let is_fetch = api_key == ApiKey::Fetch && api::serves(api_key, context.api_version);
+        Ok(match is_fetch {
+            true => Box::pin(async move {
+                let outcome = api::fetch::respond(&context, &frame.payload()[body_at..]).await;
+                Finished::of(outcome, frame, &context)
+            }),
+            false => Box::pin(async move {
+                let outcome = api::dispatch(&context, &frame.payload()[body_at..]).await;
+                Finished::of(outcome, frame, &context)
+            }),
         })
     }
 

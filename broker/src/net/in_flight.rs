@@ -12,7 +12,8 @@ use std::task::{Context, Poll};
 /// Requests of one connection that may wait at the same time. Clients pipeline five by default.
 pub const IN_FLIGHT_MAX: usize = 64;
 
-type Running<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+/// A request that is being carried out.
+pub type Running<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 enum Request<T> {
     Running(Running<T>),

@@ -70,7 +70,7 @@ struct Limits {
 }
 
 impl BindError {
-    fn of(name: &ListenerName, address: impl ToString, source: io::Error) -> BindError {
+    pub fn of(name: &ListenerName, address: impl ToString, source: io::Error) -> BindError {
         let (name, address) = (name.clone(), address.to_string());
         match source.kind() {
             io::ErrorKind::AddrInUse => BindError::InUse { name, address },
@@ -84,15 +84,8 @@ impl Listeners {
     pub async fn bind(listeners: &mut [Listener], network: &NetworkConfig) -> Result<Listeners, BindError> {
         let mut bound = Vec::with_capacity(listeners.len());
         for listener in listeners {
-            let failed = |source| {
-                BindError::of(&listener.name, format_args!("{}:{}", listener.host, listener.port), source)
-            };
-            let socket = bind_one(&listener.host, listener.port).await.map_err(failed)?;
-            let local = socket.local_addr().map_err(failed)?;
-            listener.port = local.port();
-            if listener.advertised_port == 0 {
-                listener.advertised_port = local.port();
-            }
+            let socket = bind(listener).await?;
+            let local = socket.local_addr().map_err(|source| BindError::of(&listener.name, "", source))?;
             bound.push(Bound { name: listener.name.clone(), socket, local });
         }
         let total = (network.max_connections as usize).min(Semaphore::MAX_PERMITS);
@@ -133,6 +126,18 @@ impl Listening {
         }
         while accepting.join_next().await.is_some() {}
     }
+}
+
+/// Binds one listener; writes the port that was given into it if it asked for any (port 0).
+pub async fn bind(listener: &mut Listener) -> Result<TcpSocket, BindError> {
+    let address = format!("{}:{}", listener.host, listener.port);
+    let failed = |source| BindError::of(&listener.name, &address, source);
+    let socket = bind_one(&listener.host, listener.port).await.map_err(failed)?;
+    listener.port = socket.local_addr().map_err(failed)?.port();
+    if listener.advertised_port == 0 {
+        listener.advertised_port = listener.port;
+    }
+    Ok(socket)
 }
 
 /// The first address of `host` that can be bound; an empty host is every interface, with IPv6 where there is one.

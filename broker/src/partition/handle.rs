@@ -12,8 +12,9 @@ use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwap;
 use logspine_cluster::metadata::configs::TopicConfig;
-use logspine_protocol::types::{Offset, TopicId};
-use logspine_replica::{AppendError, Appended, Effects, LeaderAppend, LeaderWord, Partition, PartitionView};
+use logspine_protocol::types::{LeaderEpoch, Offset, TopicId};
+use logspine_replica::view::Fate;
+use logspine_replica::{AppendError, Appended, Effects, LeaderAppend, Partition, PartitionView};
 use logspine_storage::{CompactionError, LogConfig, Replacement, Retained, StorageError, Unlink};
 use parking_lot::Mutex;
 use thiserror::Error;
@@ -23,9 +24,14 @@ use super::committer::Committer;
 use super::disk_health::{DiskFull, DiskHealth, DiskState, disk_error};
 use super::flight::Flight;
 use super::moved::Moved;
+use super::replicated::Replicated;
 use super::slow_lane::SlowLane;
-use super::waiters::{FetchWaiter, Waiters};
+use super::waiters::{FetchWaiter, Sees, Waiters};
 use super::watch::Watch;
+
+mod roles;
+
+pub use roles::FollowingError;
 
 /// Why a partition cannot do what it is asked.
 #[derive(Debug, Error)]
@@ -55,6 +61,11 @@ pub enum WaitError {
     Refused,
     #[error("the partition was closed")]
     Closed,
+    /// The next leader may have it, or not.
+    #[error("this broker does not lead the partition any more")]
+    LeadershipLost,
+    #[error("too few replicas are in sync to commit it")]
+    NotEnoughReplicas,
 }
 
 /// What became of a produced batch.
@@ -92,11 +103,12 @@ impl Traffic {
     }
 }
 
-/// What a partition tells about itself to those who come round: the committer and housekeeping.
+/// What a partition tells about itself to those who come round: the committer, housekeeping and replication.
 pub(super) struct Rounds {
     pub committer: Committer,
     pub moved: Arc<Moved>,
     pub disk: Arc<DiskHealth>,
+    pub replicated: Arc<Replicated>,
 }
 
 pub struct PartitionHandle {
@@ -125,6 +137,8 @@ pub struct PartitionHandle {
     refused_below: AtomicI64,
     flight: Flight,
     lane: SlowLane,
+    /// There are other replicas, or there were when its role was told last.
+    is_replicated: AtomicBool,
 }
 
 impl PartitionHandle {
@@ -153,6 +167,7 @@ impl PartitionHandle {
             refused_below: AtomicI64::new(0),
             flight: Flight::new(),
             lane: SlowLane::default(),
+            is_replicated: AtomicBool::new(false),
         }
     }
 
@@ -219,11 +234,15 @@ impl PartitionHandle {
             }
         };
         // A duplicate appends nothing: its bytes must not count twice.
-        if self.view.log_end_offset() > end_before {
-            self.waiters.appended(appended.end_offset, batches.len() as u64);
-            self.rounds.moved.note(batches.len() as u64);
-        }
+        let bytes = if self.view.log_end_offset() > end_before { batches.len() as u64 } else { 0 };
+        let is_followed = bytes > 0 && self.waiters.appended(appended.end_offset, bytes);
         drop(guard);
+        if bytes > 0 {
+            self.rounds.moved.note(bytes);
+        }
+        if is_followed {
+            self.waiters.tell_followers(bytes);
+        }
         if self.is_refused.load(Ordering::Relaxed) {
             self.note_success();
         }
@@ -233,14 +252,6 @@ impl PartitionHandle {
             self.flush_within(flush_ms);
         }
         Ok(appended)
-    }
-
-    /// The metadata made this replica the leader, or changed the sets of its reign.
-    pub fn become_leader(self: &Arc<Self>, now_ms: i64, word: LeaderWord) -> Result<(), PartitionError> {
-        let effects = self.with(|partition| partition.become_leader(now_ms, word))?;
-        self.waiters.changed();
-        self.carry_out(&effects);
-        Ok(())
     }
 
     /// Takes changed settings of the topic.
@@ -322,27 +333,43 @@ impl PartitionHandle {
         }
     }
 
-    /// Waits until consumers may see everything below `end_offset`.
-    pub async fn wait_committed(&self, end_offset: Offset, deadline: Instant) -> Result<(), WaitError> {
-        let is_over = || {
-            if self.view.high_watermark() >= end_offset {
-                return Some(Ok(()));
-            }
-            match self.health.load(Ordering::Acquire) {
-                HEALTHY if end_offset.0 <= self.refused_below.load(Ordering::Acquire) => {
-                    Some(Err(WaitError::Refused))
-                }
-                HEALTHY => None,
-                FAILED => Some(Err(WaitError::Failed)),
-                _ => Some(Err(WaitError::Closed)),
-            }
+    /// Waits until consumers may see everything below `end_offset`, which was appended under `leader_epoch`.
+    pub async fn wait_committed(
+        &self,
+        end_offset: Offset,
+        leader_epoch: LeaderEpoch,
+        deadline: Instant,
+    ) -> Result<(), WaitError> {
+        let is_over = || match self.view.fate(end_offset, leader_epoch) {
+            Some(Fate::Committed) => Some(Ok(())),
+            Some(Fate::LeadershipLost) if self.is_healthy() => Some(Err(WaitError::LeadershipLost)),
+            _ => self.refusal(end_offset).map(Err),
         };
         // The common case needs no timer: the watermark is there, or the wait is over before it is asked again.
         if let Some(over) = is_over() {
             return over;
         }
         let wait = self.waiters.wait(end_offset, is_over);
-        tokio::time::timeout_at(deadline.into(), wait).await.unwrap_or(Err(WaitError::TimedOut))
+        tokio::time::timeout_at(deadline.into(), wait).await.unwrap_or_else(|_| Err(self.why_late()))
+    }
+
+    /// Why what was appended up to here will not be committed, if that is known.
+    fn refusal(&self, end_offset: Offset) -> Option<WaitError> {
+        match self.health.load(Ordering::Acquire) {
+            HEALTHY if end_offset.0 <= self.refused_below.load(Ordering::Acquire) => Some(WaitError::Refused),
+            HEALTHY => None,
+            FAILED => Some(WaitError::Failed),
+            _ => Some(WaitError::Closed),
+        }
+    }
+
+    /// Led here, with fewer replicas in sync than `min.insync.replicas`. Waits for an append that waits for the disk.
+    fn is_under_min_isr(&self) -> bool {
+        self.with(|partition| partition.is_under_min_isr()).unwrap_or(false)
+    }
+
+    fn why_late(&self) -> WaitError {
+        if self.is_under_min_isr() { WaitError::NotEnoughReplicas } else { WaitError::TimedOut }
     }
 
     /// Puts a fetch into this partition's list. Register first, then read.
@@ -353,9 +380,9 @@ impl PartitionHandle {
         }
     }
 
-    /// Has a fetch session told of every move of this partition. Register first, then read.
-    pub fn watch(&self, watch: &Arc<Watch>, slot: u32) {
-        self.waiters.watch(watch, slot);
+    /// Has a watch told of every move of this partition that it sees. Register first, then read.
+    pub fn watch(&self, watch: &Arc<Watch>, slot: u32, sees: Sees) {
+        self.waiters.watch(watch, slot, sees);
     }
 
     pub fn unregister_fetch(&self, waiter: &Arc<FetchWaiter>) {
@@ -399,6 +426,9 @@ impl PartitionHandle {
             (Some(Ok(effects)), None) => {
                 self.rounds.moved.note(0);
                 self.carry_out(&effects);
+                if !self.view.is_leader() {
+                    self.waiters.tell_fetcher();
+                }
             }
             (Some(Err(poisoned)), _) => {
                 tracing::error!(topic = %self.topic, partition = self.index, "{poisoned}");
@@ -460,6 +490,9 @@ impl PartitionHandle {
         if let Some(high_watermark) = effects.high_watermark {
             self.waiters.advanced(high_watermark);
             self.rounds.moved.note(0);
+        }
+        if let Some(proposal) = &effects.propose_isr {
+            self.rounds.replicated.propose(self, proposal.clone());
         }
         if effects.flush_wanted {
             self.queue();

@@ -65,6 +65,16 @@ impl Opening {
         self.left.store(queue.len(), Ordering::Release);
     }
 
+    /// A log that nobody has begun to open is opened in its newest role; false if it is too late for that.
+    pub fn retell(&self, spec: &PartitionSpec) -> bool {
+        if self.is_empty() {
+            return false;
+        }
+        let mut queue = self.queue.lock();
+        let waiting = queue.waiting.get_mut(&(spec.topic_id, spec.index));
+        waiting.map(|waiting| waiting.spec = spec.clone()).is_some()
+    }
+
     /// Whether the log is still to be opened, or is being opened.
     pub fn holds(&self, key: Key) -> bool {
         !self.is_empty() && self.queue.lock().holds(key)
@@ -142,7 +152,7 @@ mod tests {
     use logspine_cluster::metadata::MetadataImage;
     use logspine_cluster::metadata::configs::ConfigMap;
     use logspine_protocol::types::{BrokerId, LeaderEpoch};
-    use logspine_replica::LeaderWord;
+    use logspine_replica::Role;
 
     use super::*;
 
@@ -157,14 +167,7 @@ mod tests {
             topic_id: TOPIC,
             index,
             config: Arc::clone(&config),
-            leader: LeaderWord {
-                leader_epoch: LeaderEpoch(0),
-                partition_epoch: 0,
-                replicas: Vec::new(),
-                isr: Vec::new(),
-                min_insync_replicas: 1,
-                lag_time_max_ms: 0,
-            },
+            role: Role::Follower { leader: BrokerId(-1), leader_epoch: LeaderEpoch(0) },
         };
         opening.expect((0..partitions).map(spec).collect());
         opening
@@ -181,6 +184,19 @@ mod tests {
         assert!(!opening.want((TOPIC, 4)), "nobody expects it");
         let order: Vec<_> = std::iter::from_fn(|| next(&opening)).collect();
         assert_eq!(order, [3, 1, 0, 2]);
+    }
+
+    #[test]
+    fn what_changes_before_a_log_is_opened_does_not_open_it() {
+        let opening = opening(1);
+        let mut spec = opening.next().unwrap();
+        spec.role = Role::Follower { leader: BrokerId(7), leader_epoch: LeaderEpoch(1) };
+        assert!(!opening.retell(&spec), "it is being opened");
+        opening.end((TOPIC, 0));
+        opening.expect(vec![spec.clone()]);
+        spec.role = Role::Follower { leader: BrokerId(8), leader_epoch: LeaderEpoch(2) };
+        assert!(opening.retell(&spec));
+        assert_eq!(opening.next().unwrap().role, spec.role);
     }
 
     #[test]

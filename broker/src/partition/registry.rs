@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use logspine_cluster::metadata::configs::TopicConfig;
 use logspine_protocol::types::{BrokerId, Offset, PartitionIndex, TopicId};
-use logspine_replica::{LeaderWord, OpenPartition, Partition, PartitionView};
+use logspine_replica::{OpenPartition, Partition, PartitionView, Role};
 use logspine_storage::checkpoint::{Offsets, Positions};
 use logspine_storage::{LogDir, Misplaced, StorageError, Unlink};
 use parking_lot::{Mutex, RwLock};
@@ -19,9 +19,11 @@ use tracing::{error, info, warn};
 use super::committer::Committer;
 use super::disk_health::DiskHealth;
 use super::handle::{PartitionError, PartitionHandle, Rounds};
+use super::id_hash::IdHash;
 use super::log_config::log_config;
 use super::moved::Moved;
 use super::opening::Opening;
+use super::replicated::Replicated;
 use crate::clock;
 
 /// What the publisher knows about a replica that shall live here.
@@ -32,7 +34,7 @@ pub struct PartitionSpec {
     pub index: i32,
     /// Shared by the partitions of the topic.
     pub config: Arc<TopicConfig>,
-    pub leader: LeaderWord,
+    pub role: Role,
 }
 
 /// What is known about a partition that somebody asks for.
@@ -47,7 +49,7 @@ pub enum Lookup {
 
 #[derive(Default)]
 struct Maps {
-    by_id: HashMap<(TopicId, i32), Arc<PartitionHandle>>,
+    by_id: HashMap<(TopicId, i32), Arc<PartitionHandle>, IdHash>,
     topic_ids: HashMap<Arc<str>, TopicId>,
     offline: HashMap<(TopicId, i32), String>,
     /// Not to be opened: whose bytes lie in their places is not known.
@@ -88,6 +90,7 @@ pub struct Registry {
     opening: Opening,
     moved: Arc<Moved>,
     disk: Arc<DiskHealth>,
+    replicated: Arc<Replicated>,
     broker: BrokerId,
     producer_id_expiration_ms: i64,
     /// Directories of deleted partitions whose bytes are still there.
@@ -112,6 +115,7 @@ impl Registry {
             checkpoints: Mutex::new(checkpoints),
             opening: Opening::default(),
             moved: Arc::default(),
+            replicated: Arc::default(),
             broker,
             producer_id_expiration_ms,
             doomed: Mutex::default(),
@@ -126,6 +130,11 @@ impl Registry {
 
     pub fn disk(&self) -> &Arc<DiskHealth> {
         &self.disk
+    }
+
+    /// What the partitions with replicas elsewhere have to say.
+    pub fn replicated(&self) -> &Arc<Replicated> {
+        &self.replicated
     }
 
     pub fn log_dir(&self) -> &Arc<LogDir> {
@@ -234,8 +243,16 @@ impl Registry {
         self.maps.write().withheld = partitions;
     }
 
-    /// Opens (and recovers) a replica and makes it lead. One that is open already takes the settings and the
-    /// leader's word of `spec`. Blocks as long as recovery takes.
+    /// The metadata says anew what a replica is. One that waits for its turn after a start is not opened for that.
+    pub fn tell(&self, now_ms: i64, spec: PartitionSpec) {
+        if !self.opening.retell(&spec) {
+            // A failure is logged and remembered as offline.
+            let _ = self.open(now_ms, spec);
+        }
+    }
+
+    /// Opens (and recovers) a replica and gives it its role. One that is open already takes the settings and the role
+    /// of `spec`. Blocks as long as recovery takes.
     pub fn open(&self, now_ms: i64, spec: PartitionSpec) -> Result<Arc<PartitionHandle>, PartitionError> {
         self.opening.claim((spec.topic_id, spec.index));
         self.open_claimed(now_ms, spec)
@@ -247,7 +264,7 @@ impl Registry {
             self.opening.end(key);
             let log = log_config(&spec.config, self.producer_id_expiration_ms);
             handle.configure(spec.config, log)?;
-            handle.become_leader(now_ms, spec.leader)?;
+            handle.take_role(now_ms, spec.role)?;
             return Ok(handle);
         }
         let topic = Arc::clone(&spec.topic);
@@ -276,7 +293,7 @@ impl Registry {
     }
 
     fn open_log(&self, now_ms: i64, spec: PartitionSpec) -> Result<Arc<PartitionHandle>, PartitionError> {
-        let PartitionSpec { topic, topic_id, index, config, leader } = spec;
+        let PartitionSpec { topic, topic_id, index, config, role } = spec;
         let ([recovery_point, log_start, high_watermark], clean) = {
             let checkpoints = self.checkpoints.lock();
             (checkpoints.of(&topic, index), checkpoints.is_clean)
@@ -310,11 +327,12 @@ impl Registry {
             committer: self.committer.clone(),
             moved: Arc::clone(&self.moved),
             disk: Arc::clone(&self.disk),
+            replicated: Arc::clone(&self.replicated),
         };
         let handle = Arc::new(PartitionHandle::new((topic, topic_id, index), partition, config, rounds));
         handle.note_deleted();
         self.moved.note_dirt();
-        handle.become_leader(now_ms, leader)?;
+        handle.take_role(now_ms, role)?;
         // What recovery found good is synced behind those that somebody waits for.
         handle.flush_behind(u64::MAX);
         Ok(handle)
@@ -349,15 +367,33 @@ impl Registry {
             maps.withheld.retain(|(id, _), _| *id != topic_id);
             maps.topic_ids.retain(|_, id| *id != topic_id);
         }
-        for handle in handles {
-            let Some(partition) = handle.take_for_deletion() else { continue };
-            match partition.delete() {
-                Ok(deleted) => {
-                    info!(topic = %handle.topic, partition = handle.index, "deleted");
-                    self.doomed.lock().push(deleted.unlink);
-                }
-                Err(error) => error!(topic = %handle.topic, partition = handle.index, "not deleted: {error}"),
+        handles.iter().for_each(|handle| self.delete_data(handle));
+    }
+
+    /// The replica moved to another broker, which has all that was committed: what is here goes.
+    pub fn delete_partition(&self, topic_id: TopicId, index: i32) {
+        let key = (topic_id, index);
+        self.opening.claim(key);
+        let handle = {
+            let mut maps = self.maps.write();
+            self.opening.end(key);
+            maps.offline.remove(&key);
+            maps.by_id.remove(&key)
+        };
+        if let Some(handle) = handle {
+            self.delete_data(&handle);
+        }
+    }
+
+    fn delete_data(&self, handle: &Arc<PartitionHandle>) {
+        let Some(partition) = handle.take_for_deletion() else { return };
+        handle.tell_role();
+        match partition.delete() {
+            Ok(deleted) => {
+                info!(topic = %handle.topic, partition = handle.index, "deleted");
+                self.doomed.lock().push(deleted.unlink);
             }
+            Err(error) => error!(topic = %handle.topic, partition = handle.index, "not deleted: {error}"),
         }
     }
 

@@ -3,7 +3,9 @@
 //! Register first, then look: nothing that happens in between is lost, because whoever moves the watermark
 //! looks at the list after moving it. A fetch over many partitions is one `FetchWaiter` in many lists, with
 //! one count of bytes still needed; it is woken once. Bytes count when the watermark passes them, not when
-//! they are appended. Fetch sessions are told of every move, whether a fetch of theirs waits or not (`watch.rs`). Called by `handle.rs` (which moves things) and by `api/` (which waits).
+//! they are appended. Fetch sessions are told of every move, whether a fetch of theirs waits or not (`watch.rs`); those of
+//! followers are told what was appended, and who follows this partition's leader here is told what became durable.
+//! Called by `handle.rs` (which moves things), by `api/` and by `replication/` (which wait).
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -68,6 +70,25 @@ impl FetchWaiter {
     }
 }
 
+/// What a watch waits for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Sees {
+    /// A consumer's session: what the watermark passed.
+    Committed,
+    /// A follower's session: what was appended.
+    Appended,
+    /// Whoever copies this partition from its leader: that it is on disk, or that it has another role.
+    Durable,
+}
+
+/// A watch in a partition's list.
+struct Watcher {
+    watch: Weak<Watch>,
+    /// The partition's place there.
+    slot: u32,
+    sees: Sees,
+}
+
 struct CommitWaiter {
     id: u64,
     end_offset: Offset,
@@ -79,18 +100,20 @@ struct Lists {
     commits: Vec<CommitWaiter>,
     next_id: u64,
     fetches: Vec<Arc<FetchWaiter>>,
-    /// The sessions that read this partition, with its slot in each.
-    watches: Vec<(Weak<Watch>, u32)>,
+    watchers: Vec<Watcher>,
     /// Ends of appends that the watermark has not passed, with the bytes of each.
     unseen: VecDeque<(Offset, u64)>,
 }
 
 impl Lists {
-    /// Tells the sessions; forgets those that are gone.
-    fn tell(&mut self, bytes: u64, wakes: bool) {
-        self.watches.retain(|(watch, slot)| {
-            let watch = watch.upgrade();
-            watch.inspect(|watch| watch.tell(*slot, bytes as i64, wakes)).is_some()
+    /// Tells the watches, each as many bytes as it sees, or nothing; forgets those that are gone.
+    fn tell(&mut self, wakes: bool, bytes: impl Fn(Sees) -> Option<u64>) {
+        self.watchers.retain(|watcher| {
+            let Some(watch) = watcher.watch.upgrade() else { return false };
+            if let Some(bytes) = bytes(watcher.sees) {
+                watch.tell(watcher.slot, bytes as i64, wakes);
+            }
+            true
         });
     }
 }
@@ -102,14 +125,31 @@ pub struct Waiters {
 }
 
 impl Waiters {
-    /// An append ended at `end_offset`; called under the partition's lock, in offset order.
-    pub fn appended(&self, end_offset: Offset, bytes: u64) {
+    /// An append ended at `end_offset`; called under the partition's lock, in offset order. Whether followers want to
+    /// know: `tell_followers`, without that lock.
+    pub fn appended(&self, end_offset: Offset, bytes: u64) -> bool {
         let mut lists = self.lists.lock();
         let is_full = lists.unseen.len() >= APPENDS_REMEMBERED;
         match lists.unseen.back_mut().filter(|_| is_full) {
             Some(last) => *last = (end_offset, last.1 + bytes),
             None => lists.unseen.push_back((end_offset, bytes)),
         }
+        lists.watchers.iter().any(|watcher| watcher.sees == Sees::Appended)
+    }
+
+    /// So many bytes were appended.
+    pub fn tell_followers(&self, bytes: u64) {
+        self.lists.lock().tell(false, |sees| (sees == Sees::Appended).then_some(bytes));
+    }
+
+    /// What was appended here is on disk, or the replica has another role.
+    pub fn tell_fetcher(&self) {
+        self.lists.lock().tell(true, |sees| (sees == Sees::Durable).then_some(0));
+    }
+
+    /// The log was cut here: what was above will never be visible.
+    pub fn truncated(&self, log_end: Offset) {
+        self.lists.lock().unseen.retain(|(end, _)| *end <= log_end);
     }
 
     /// The watermark moved: wakes everybody that it lets go on.
@@ -129,7 +169,12 @@ impl Waiters {
                 !waiter.is_due()
             });
         }
-        lists.tell(bytes, false);
+        // A follower learns the new watermark with its next answer.
+        lists.tell(false, |sees| match sees {
+            Sees::Committed => Some(bytes),
+            Sees::Appended => Some(0),
+            Sees::Durable => None,
+        });
         // Whoever is woken comes for this lock.
         drop(lists);
         first.into_iter().chain(more).for_each(Waker::wake);
@@ -140,21 +185,21 @@ impl Waiters {
         let mut lists = self.lists.lock();
         lists.commits.drain(..).for_each(|waiter| waiter.waker.wake());
         lists.fetches.drain(..).for_each(|waiter| waiter.wake());
-        lists.tell(0, true);
+        lists.tell(true, |_| Some(0));
     }
 
     /// Something changed that a fetch answers with, and no records came.
     pub fn changed(&self) {
-        self.lists.lock().tell(0, false);
+        self.lists.lock().tell(false, |sees| (sees != Sees::Durable).then_some(0));
     }
 
-    /// From here on a session is told of every move, as long as it lives.
-    pub fn watch(&self, watch: &Arc<Watch>, slot: u32) {
+    /// From here on a watch is told of every move that it sees, as long as it lives.
+    pub fn watch(&self, watch: &Arc<Watch>, slot: u32, sees: Sees) {
         let mut lists = self.lists.lock();
         lists
-            .watches
-            .retain(|(known, _)| known.strong_count() > 0 && !std::ptr::eq(known.as_ptr(), &**watch));
-        lists.watches.push((Arc::downgrade(watch), slot));
+            .watchers
+            .retain(|known| known.watch.strong_count() > 0 && !std::ptr::eq(known.watch.as_ptr(), &**watch));
+        lists.watchers.push(Watcher { watch: Arc::downgrade(watch), slot, sees });
     }
 
     pub fn register_fetch(&self, waiter: &Arc<FetchWaiter>) {

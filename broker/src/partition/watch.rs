@@ -61,6 +61,13 @@ impl Watch {
         }
     }
 
+    /// Another fetch has come: the one that waits looks again.
+    pub fn end_wait(&self) {
+        if let Some(waiter) = self.0.lock().waiter.take() {
+            waiter.wake();
+        }
+    }
+
     /// The fetch does not wait any more.
     pub fn leave(&self, waiter: &Arc<FetchWaiter>) {
         self.0.lock().waiter.take_if(|waiting| Arc::ptr_eq(waiting, waiter));

@@ -116,7 +116,8 @@ pub(crate) fn lower_recovery_point(
             _ => {}
         }
     }
-    Ok(())
+    // Also if the files say so already: an attempt that failed may have given one its name, and not synced that.
+    disk.sync_dir(data_dir).map_err(io_at("sync", data_dir))
 }
 
 /// Notes that everything of a log below `offset` is compacted.

@@ -68,6 +68,9 @@ pub struct LogConfig {
     /// Whether the owner flushes soon after opening, so that a start after a crash need not wait for the disk: what is
     /// recovered then counts as durable only after the flush.
     pub is_flushed_after_open: bool,
+    /// How much the active segment grows between two resume points: so many bytes below the recovery point a start after a
+    /// crash reads at most (`log/resume.rs`).
+    pub resume_interval_bytes: u64,
     /// Bugs for tests; empty unless the cargo feature `planted` is on.
     pub planted: Planted,
 }
@@ -93,6 +96,7 @@ impl Default for LogConfig {
             message_timestamp_type: TimestampType::CreateTime,
             producer_id_expiration_ms: 86_400_000,
             is_flushed_after_open: false,
+            resume_interval_bytes: 64 << 20,
             planted: Planted::default(),
         }
     }

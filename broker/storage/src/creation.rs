@@ -69,6 +69,7 @@ pub(crate) fn create(
         is_new: true,
         is_closed: true,
         is_unsynced: false,
+        missing_start: None,
         recovered: Recovered::default(),
     }))
 }

@@ -84,10 +84,20 @@ impl LogDir {
         read_meta_properties(&*self.disk, &self.path)
     }
 
-    /// Formats the directory.
+    /// The same as its copy says, if that reads back.
+    pub fn meta_properties_copy(&self) -> Option<MetaProperties> {
+        let content = disk::read_file(&*self.disk, &self.path.join(names::META_PROPERTIES_COPY)).ok()??;
+        MetaProperties::parse(&content).ok()
+    }
+
+    /// Formats the directory; then the copy follows.
     pub fn write_meta_properties(&self, meta: &MetaProperties) -> Result<(), StorageError> {
-        let path = self.path.join(names::META_PROPERTIES);
-        disk::replace_file(&*self.disk, &path, meta.format().as_bytes()).map_err(io_at("write", &path))
+        for name in [names::META_PROPERTIES, names::META_PROPERTIES_COPY] {
+            let path = self.path.join(name);
+            disk::replace_file(&*self.disk, &path, meta.format().as_bytes())
+                .map_err(io_at("write", &path))?;
+        }
+        Ok(())
     }
 
     /// Reads the clean marker and removes it durably: from here on a crash is unclean.
@@ -236,7 +246,7 @@ mod tests {
         let dir = LogDir::open(Arc::new(RealDisk), &path).unwrap();
         assert!(matches!(LogDir::open(Arc::new(RealDisk), &path), Err(StorageError::Locked { .. })));
         assert_eq!(dir.meta_properties().unwrap(), None);
-        let meta = MetaProperties { cluster_id: "c".to_owned(), node_id: 1, directory_id: TopicId([3; 16]) };
+        let meta = MetaProperties::new("c", 1, TopicId([3; 16]));
         dir.write_meta_properties(&meta).unwrap();
         assert_eq!(dir.meta_properties().unwrap(), Some(meta));
         assert!(dir.space().unwrap().total_bytes > 0);

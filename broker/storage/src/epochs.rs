@@ -5,10 +5,13 @@
 //! found again by recovery in the batches themselves. Kafka: `LeaderEpochFileCache`, `LeaderEpochCheckpointFile`.
 
 use std::fmt::Write;
+use std::path::Path;
 
 use logspine_protocol::types::{LeaderEpoch, Offset};
 
 use crate::checkpoint::{self, Malformed};
+use crate::disk::{self, Disk};
+use crate::names;
 
 /// The start of one epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -26,6 +29,12 @@ pub struct EpochEnd {
     pub epoch: LeaderEpoch,
     /// The offset after its last batch.
     pub end_offset: Offset,
+}
+
+/// The newest epoch that a partition's directory knows without its log being opened; lags by what had no flush.
+pub fn latest_in(disk: &dyn Disk, dir: &Path) -> Option<LeaderEpoch> {
+    let content = disk::read_file(disk, &dir.join(names::LEADER_EPOCH_CHECKPOINT)).ok()??;
+    Epochs::parse(&content).ok()?.latest()
 }
 
 /// All epochs of one log, oldest first.

@@ -48,6 +48,27 @@ impl OffsetIndex {
         OffsetIndex { base_offset, older, memory: Vec::new(), written: 0 }
     }
 
+    /// The entries of an earlier process that rise up to a batch which ends below `offset`, and the last of them: its last
+    /// offset and its position.
+    pub fn rising_below(
+        file: &dyn DiskFile,
+        base_offset: Offset,
+        offset: Offset,
+    ) -> io::Result<(OffsetIndex, Option<(Offset, u32)>)> {
+        let mut newest: Option<(u32, u32)> = None;
+        let older = count_while(file, |entry| {
+            let (last, position) = decode(*entry);
+            let rises = newest.is_none_or(|before| before.0 < last && before.1 < position);
+            let is_below = base_offset + i64::from(last) < offset;
+            if rises && is_below {
+                newest = Some((last, position));
+            }
+            rises && is_below
+        })?;
+        let newest = newest.map(|(last, position)| (base_offset + i64::from(last), position));
+        Ok((OffsetIndex::new(base_offset, older), newest))
+    }
+
     /// What its offsets are relative to.
     pub fn base_offset(&self) -> Offset {
         self.base_offset
@@ -92,6 +113,11 @@ impl OffsetIndex {
             u64::from(entry.position) <= position && i64::from(entry.base) <= relative
         });
         self.memory[..after].last().map(|entry| self.spot(entry))
+    }
+
+    /// Bytes of the entries in the file that are not in memory.
+    pub fn older_bytes(&self) -> u64 {
+        u64::from(self.older) * ENTRY_LEN
     }
 
     /// Whether the file has entries that memory has not.
@@ -178,6 +204,26 @@ impl OffsetIndex {
             self.written = 0;
         }
     }
+}
+
+/// Counts the entries of `N` bytes at the beginning of an index file for which `keep` holds.
+pub(crate) fn count_while<const N: usize>(
+    file: &dyn DiskFile,
+    mut keep: impl FnMut(&[u8; N]) -> bool,
+) -> io::Result<u32> {
+    const ENTRIES_AT_ONCE: u64 = 4096;
+    let (in_file, mut count) = (file.len_bytes()? / N as u64, 0);
+    while count < in_file {
+        let mut chunk = vec![0; (in_file - count).min(ENTRIES_AT_ONCE) as usize * N];
+        read_exact_at(file, &mut chunk, count * N as u64)?;
+        let (entries, _) = chunk.as_chunks::<N>();
+        let kept = entries.iter().take_while(|entry| keep(entry)).count();
+        count += kept as u64;
+        if kept < entries.len() {
+            break;
+        }
+    }
+    Ok(u32::try_from(count).unwrap_or(u32::MAX))
 }
 
 fn encode(entries: &[Compact]) -> Vec<u8> {

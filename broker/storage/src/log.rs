@@ -9,6 +9,7 @@ mod allocate;
 mod append;
 mod compaction;
 mod flush;
+mod resume;
 mod retention;
 mod roll;
 mod transactions;
@@ -130,7 +131,8 @@ pub struct Log {
     dirty: Dirty,
     poison: Poison,
     /// The file may hold bytes behind the last whole batch: a failed write left them and cutting them off failed, too; or
-    /// an earlier process cut them off, and a failed sync took that with it.
+    /// an earlier process cut them off, and a failed sync took that with it, or no sync has seen it. Until the next append
+    /// has cut again, each flush syncs that file.
     uncut: bool,
     /// Set while a flush runs: the end it may make durable at most, lowered by truncations meanwhile.
     flush_cap: Option<Offset>,
@@ -142,6 +144,8 @@ pub struct Log {
     swaps_begun: u64,
     /// Up to where the active segment's file has its room.
     allocated_bytes: u64,
+    /// How large the active segment is when it gets its next resume point.
+    resume_due_bytes: u64,
 }
 
 impl Log {
@@ -165,6 +169,9 @@ impl Log {
             reader.publish_durable_end(log_end);
             reader.set_damage(damage.clone());
         }
+        if let Some(missing) = opened.missing_start {
+            reader.set_missing_start(missing);
+        }
         let mut dirty = Dirty { dir: opened.dir_dirty, created: opened.is_new, ..Dirty::default() };
         if opened.is_unsynced {
             reader.publish_durable_end(args.recovery_point);
@@ -174,6 +181,12 @@ impl Log {
             // Without a recovery point not even its own name is known to be there.
             dirty.created |= args.recovery_point == Offset(0);
         }
+        // What took long to scan is not scanned again: the next append is reason enough for a resume point.
+        let interval_bytes = match opened.recovered.scanned_bytes >= args.config.resume_interval_bytes {
+            true => 1,
+            false => args.config.resume_interval_bytes,
+        };
+        let resume_due_bytes = active.size_bytes().saturating_add(interval_bytes);
         let log = Log {
             disk: args.disk,
             dir,
@@ -194,6 +207,7 @@ impl Log {
             swapping: None,
             swaps_begun: 0,
             allocated_bytes: 0,
+            resume_due_bytes,
         };
         Ok((log, opened.recovered))
     }

@@ -14,20 +14,34 @@ pub struct MetaProperties {
     pub node_id: i32,
     /// `directory.id` (KIP-858)
     pub directory_id: TopicId,
+    /// `metadata.directory.id`, which only we know: by this the metadata quorum knows the node. The same as the directory's
+    /// until the node loses its metadata log, and with it what it promised the others.
+    pub metadata_directory_id: TopicId,
 }
 
 impl MetaProperties {
+    /// Of a directory that still has everything.
+    pub fn new(cluster_id: impl Into<String>, node_id: i32, directory_id: TopicId) -> MetaProperties {
+        let cluster_id = cluster_id.into();
+        MetaProperties { cluster_id, node_id, directory_id, metadata_directory_id: directory_id }
+    }
+
     pub(crate) fn format(&self) -> String {
+        let MetaProperties { cluster_id, node_id, directory_id, metadata_directory_id } = self;
+        let metadata = match metadata_directory_id == directory_id {
+            true => String::new(),
+            false => format!("metadata.directory.id={metadata_directory_id}\n"),
+        };
         format!(
-            "#\nversion=1\nnode.id={}\ndirectory.id={}\ncluster.id={}\n",
-            self.node_id, self.directory_id, self.cluster_id
+            "#\nversion=1\nnode.id={node_id}\ndirectory.id={directory_id}\n{metadata}cluster.id={cluster_id}\n"
         )
     }
 
     /// The first mistake, and its line, from 0.
     pub(crate) fn parse(content: &[u8]) -> Result<MetaProperties, (u64, Mistake)> {
         let text = std::str::from_utf8(content).map_err(|_| (0, Mistake::text("it is not text")))?;
-        let (mut version, mut cluster_id, mut node_id, mut directory_id) = (None, None, None, None);
+        let (mut version, mut cluster_id, mut node_id) = (None, None, None);
+        let (mut directory_id, mut metadata_directory_id) = (None, None);
         for (number, line) in (0..).zip(text.lines()) {
             let line = line.trim();
             if line.is_empty() || line.starts_with(['#', '!']) {
@@ -46,15 +60,20 @@ impl MetaProperties {
                 "cluster.id" => cluster_id = Some(value),
                 "node.id" => node_id = Some(value.parse().map_err(|_| refuse())?),
                 "directory.id" => directory_id = Some(value.parse().map_err(|_| refuse())?),
+                "metadata.directory.id" => {
+                    metadata_directory_id = Some(value.parse().map_err(|_| refuse())?);
+                }
                 _ => {}
             }
         }
         let missing = |key| (0, Mistake::Text(format!("{key} is missing")));
         version.ok_or_else(|| missing("version"))?;
+        let directory_id = directory_id.unwrap_or(TopicId::ZERO);
         Ok(MetaProperties {
             cluster_id: cluster_id.ok_or_else(|| missing("cluster.id"))?,
             node_id: node_id.ok_or_else(|| missing("node.id"))?,
-            directory_id: directory_id.unwrap_or(TopicId::ZERO),
+            directory_id,
+            metadata_directory_id: metadata_directory_id.unwrap_or(directory_id),
         })
     }
 }
@@ -79,8 +98,10 @@ mod tests {
 
     #[test]
     fn the_file_is_readable_by_kafka_and_kafkas_by_us() {
-        let ours =
-            MetaProperties { cluster_id: "abc".to_owned(), node_id: 3, directory_id: TopicId([7; 16]) };
+        let mut ours = MetaProperties::new("abc", 3, TopicId([7; 16]));
+        assert_eq!(MetaProperties::parse(ours.format().as_bytes()), Ok(ours.clone()));
+        assert!(!ours.format().contains("metadata"), "nothing that Kafka does not know unless it is needed");
+        ours.metadata_directory_id = TopicId([8; 16]);
         assert_eq!(MetaProperties::parse(ours.format().as_bytes()), Ok(ours));
         let kafkas = b"#\n#Tue Nov 24 10:00:00 UTC 2026\ncluster.id=5L6g3nShT-eMCtK--X86sw\ndirectory.id=AAAAAAAAAAAAAAAAAAAAAQ\nnode.id=1\nversion=1\n";
         let read = MetaProperties::parse(kafkas).unwrap();

@@ -38,11 +38,16 @@ pub const CLEANER_CHECKPOINT: &str = "cleaner-offset-checkpoint";
 pub const CLEAN_SHUTDOWN: &str = ".kafka_cleanshutdown";
 /// Who owns a data directory.
 pub const META_PROPERTIES: &str = "meta.properties";
+/// The same once more, should it be lost.
+pub const META_PROPERTIES_COPY: &str = "meta.properties.copy";
+/// The directory of the metadata log.
+pub const CLUSTER_METADATA: &str = "__cluster_metadata-0";
 /// Held while a broker runs.
 pub const LOCK: &str = ".lock";
 
-/// The files of a data directory that are set aside if they cannot be read.
-pub const OF_A_DATA_DIR: [&str; 5] = [
+/// What a data directory holds beside partitions, and is set aside if it cannot be read.
+pub const OF_A_DATA_DIR: [&str; 6] = [
+    CLUSTER_METADATA,
     RECOVERY_POINT_CHECKPOINT,
     LOG_START_CHECKPOINT,
     REPLICATION_CHECKPOINT,
@@ -52,7 +57,13 @@ pub const OF_A_DATA_DIR: [&str; 5] = [
 
 /// The path of a segment's file, such as `dir/00000000000000000042.index`.
 pub fn segment_file(dir: &Path, base_offset: Offset, suffix: &str) -> PathBuf {
-    dir.join(format!("{:020}.{suffix}", base_offset.0))
+    // Without `{:020}`, which writes each zero apart: a start makes some of these for each of its thousands of segments.
+    let digits = base_offset.0.to_string();
+    let zeros = &"00000000000000000000"[digits.len()..];
+    let mut path = PathBuf::with_capacity(dir.as_os_str().len() + "/00000000000000000042.timeindex".len());
+    path.push(dir);
+    path.push([zeros, &digits, ".", suffix].concat());
+    path
 }
 
 /// Splits `00000000000000000042.index` into offset and suffix.

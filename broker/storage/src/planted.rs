@@ -18,6 +18,10 @@ pub enum Bug {
     DurableEndMovedInBeginFlush,
     /// Sealed segments are believed although they end behind the recovery point.
     IndexTrustedAfterCrash,
+    /// A scan begins at a resume point that the recovery point has not reached.
+    ScanBeginsTooLate,
+    /// Offsets that are missing between two segments are passed over.
+    HolePassedOver,
     /// Producer snapshots that describe more than the log holds are kept and believed.
     SnapshotNewerThanLog,
     /// A truncation leaves nothing to sync behind.
@@ -69,13 +73,15 @@ impl Bug {
     pub const COMPACTION: [Bug; 2] = [Bug::CleanedNotSynced, Bug::SwapNotSynced];
 
     /// All of them.
-    pub const ALL: [Bug; 28] = [
+    pub const ALL: [Bug; 30] = [
         Bug::SyncForgottenAtRoll,
         Bug::DirectoryNotSynced,
         Bug::CheckpointBeforeData,
         Bug::FailedSyncRetried,
         Bug::DurableEndMovedInBeginFlush,
         Bug::IndexTrustedAfterCrash,
+        Bug::ScanBeginsTooLate,
+        Bug::HolePassedOver,
         Bug::SnapshotNewerThanLog,
         Bug::TruncationNotSynced,
         Bug::RecoveryPointNotLowered,

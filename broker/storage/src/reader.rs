@@ -39,6 +39,8 @@ pub struct LogReader {
     pub(crate) epochs: RwLock<Epochs>,
     pub(crate) txn_index: TxnIndex,
     damage: OnceLock<Damage>,
+    /// What is missing from the log start on, if the first segment is gone.
+    missing_start: OnceLock<Damage>,
     pub(crate) rot: Rot,
     open_sealed: Mutex<VecDeque<Arc<Segment>>>,
     truncations: AtomicU64,
@@ -119,6 +121,7 @@ impl LogReader {
             epochs: RwLock::new(epochs),
             txn_index,
             damage: OnceLock::new(),
+            missing_start: OnceLock::new(),
             rot: Rot::default(),
             open_sealed: Mutex::new(VecDeque::new()),
             truncations: AtomicU64::new(0),
@@ -236,7 +239,11 @@ impl LogReader {
                 limit = limit.min(damage.offset);
             }
             let mut first = segments.partition_point(|segment| segment.base_offset <= from).saturating_sub(1);
-            if let Some(missing) = segments[first].missing.get().filter(|missing| missing.offset <= from) {
+            let missing = match from < segments[0].base_offset {
+                true => self.missing_start.get(),
+                false => segments[first].missing.get().filter(|missing| missing.offset <= from),
+            };
+            if let Some(missing) = missing {
                 return Err(missing.clone().into());
             }
             if self.planted.has(Bug::JumpToNextSegment) && from > segments[first].base_offset {
@@ -394,6 +401,15 @@ impl LogReader {
 
     pub(crate) fn set_damage(&self, damage: Damage) {
         let _ = self.damage.set(damage);
+    }
+
+    pub(crate) fn set_missing_start(&self, damage: Damage) {
+        let _ = self.missing_start.set(damage);
+    }
+
+    /// What is missing at the log start, until that has moved past it.
+    pub(crate) fn missing_start(&self) -> Option<&Damage> {
+        self.missing_start.get().filter(|_| self.log_start() < self.segments.load()[0].base_offset)
     }
 
     /// After segments left the list.

@@ -1,14 +1,16 @@
 //! What is believed after a start, and how the rest is rebuilt.
 //!
 //! With the clean marker everything is believed and next to nothing is read. Without it nothing at or above the
-//! recovery point is: from the segment that holds it on, every batch is checked, indexes, epochs and producers
-//! are rebuilt. A tail that does not check out is moved aside and cut (`recovery/cut.rs`). Below the recovery point
-//! the bytes were once safe: what does not read back there is a damage, and a damage is never cut. What is found
-//! good is synced before it counts as durable, here or by the owner's next flush, so that a second recovery changes
-//! nothing. Kafka: `LogLoader`.
+//! recovery point is: from the last resume point below it on (`recovery/resume.rs`), every batch is checked, indexes,
+//! epochs and producers are rebuilt. A tail that does not check out is moved aside and cut (`recovery/cut.rs`). Below
+//! the recovery point the bytes were once safe: what does not read back there is a damage, and a damage is never cut.
+//! What is found good is synced before it counts as durable, here or by the owner's next flush, so that a second
+//! recovery changes nothing. Kafka: `LogLoader`.
 
 mod cut;
+mod holes;
 mod misnamed;
+mod resume;
 mod scan;
 mod snapshots;
 
@@ -21,7 +23,7 @@ use crate::aside::{SetAside, move_aside, read_or_move};
 use crate::compaction::swap;
 use crate::disk::{self, Disk, Entry};
 use crate::epochs::Epochs;
-use crate::error::{StorageError, io_at};
+use crate::error::{Damage, StorageError, io_at};
 use crate::log::{OpenLog, Recovered};
 use crate::planted::Bug;
 use crate::producers::Producers;
@@ -31,7 +33,7 @@ use crate::txn_index::TxnIndex;
 use crate::{checkpoint, creation, names, partition_metadata};
 
 use misnamed::Misnamed;
-pub(crate) use snapshots::{load_producers, remove_snapshots_after};
+pub(crate) use snapshots::{load_producers, remove_snapshots_after, remove_strays};
 
 /// A log as it was found or made.
 pub(crate) struct Opened {
@@ -42,7 +44,7 @@ pub(crate) struct Opened {
     pub producers: Producers,
     pub txn_index: TxnIndex,
     pub unlinks: Vec<Unlink>,
-    /// A name was added that is not synced yet.
+    /// A name was added, or taken away, and that is not synced yet.
     pub dir_dirty: bool,
     /// Made by `creation`: not even the directory's own name is synced.
     pub is_new: bool,
@@ -50,6 +52,8 @@ pub(crate) struct Opened {
     pub is_closed: bool,
     /// Nothing above the recovery point is known to be on stable storage before a flush.
     pub is_unsynced: bool,
+    /// The first segment is gone: what is missing from the log start on.
+    pub missing_start: Option<Damage>,
     pub recovered: Recovered,
 }
 
@@ -73,10 +77,10 @@ pub(crate) fn open(args: &OpenLog) -> Result<Opened, StorageError> {
     recovered.set_aside.extend(partition_metadata::check_or_write(disk, &dir, args.topic_id)?);
     let (mut epochs, epochs_known) = read_epochs(disk, &dir, &mut recovered.set_aside)?;
     let epochs_on_disk = epochs.clone();
-    let (mut segments, scanned_from, is_unsynced) =
+    let Loaded { mut segments, believed, is_unsynced, has_lost_names } =
         load_or_scan(args, &dir, &found, &mut epochs, &mut recovered)?;
-    let dir_dirty = segments.is_empty();
-    if dir_dirty {
+    let dir_dirty = has_lost_names || segments.is_empty();
+    if segments.is_empty() {
         segments.push(Arc::new(Segment::create(
             &args.disk,
             &dir,
@@ -91,14 +95,17 @@ pub(crate) fn open(args: &OpenLog) -> Result<Opened, StorageError> {
     }
     recovered.set_aside.extend(misnamed.tell(&segments));
     let known_start = if args.config.planted.has(Bug::LogStartLost) { Offset(0) } else { args.log_start };
-    let log_start = known_start.max(segments[0].base_offset);
+    let (log_start, missing_start) = match holes::in_front(args, &epochs_on_disk, &segments[0]) {
+        Some((log_start, missing)) => (log_start, Some(missing)),
+        None => (known_start.max(segments[0].base_offset), None),
+    };
     settle_epochs(&segments, log_start, &mut epochs, epochs_known)?;
     if epochs != epochs_on_disk || !epochs_known {
         let path = dir.join(names::LEADER_EPOCH_CHECKPOINT);
         disk::replace_file(disk, &path, epochs.format().as_bytes()).map_err(io_at("write", &path))?;
     }
-    let replayed = believed_producers(args, &dir, &segments, scanned_from)?;
-    let txn_index = snapshots::open_txn_index(args, &dir, &found.names, &segments, scanned_from, &replayed)?;
+    let replayed = believed_producers(args, &dir, &segments, believed)?;
+    let txn_index = snapshots::open_txn_index(args, &dir, &found.names, &segments, believed, &replayed)?;
     recovered.set_aside.extend(replayed.set_aside);
     if let Some(active) = segments.last() {
         active.set_active(true);
@@ -114,14 +121,20 @@ pub(crate) fn open(args: &OpenLog) -> Result<Opened, StorageError> {
         unlinks,
         dir_dirty,
         is_new: false,
-        is_closed: scanned_from.is_none(),
+        is_closed: believed.is_none(),
         is_unsynced,
+        missing_start,
         recovered,
     })
 }
 
-/// Segments, from where on a scan looked, and whether a flush has to follow.
-type Loaded = (Vec<Arc<Segment>>, Option<Offset>, bool);
+/// The segments of a log; after a scan what `Scanned` says of them.
+struct Loaded {
+    segments: Vec<Arc<Segment>>,
+    believed: Option<Offset>,
+    is_unsynced: bool,
+    has_lost_names: bool,
+}
 
 /// The segments as they were closed, or as a scan found them.
 fn load_or_scan(
@@ -137,10 +150,12 @@ fn load_or_scan(
         args.recovery_point == Offset(0) || log_end_of(segments).max(args.log_start) == args.recovery_point
     };
     if let Some(segments) = loaded.filter(is_whole) {
-        return Ok((segments, None, false));
+        return Ok(Loaded { segments, believed: None, is_unsynced: false, has_lost_names: false });
     }
-    let scanned = scan::recover(args, dir, found, epochs, recovered)?;
-    Ok((scanned.segments, Some(scanned.from), scanned.is_unsynced))
+    let scan::Scanned { segments, believed, is_unsynced, has_lost_names } =
+        scan::recover(args, dir, found, epochs, recovered)?;
+    let believed = Some(believed.min(log_end_of(&segments)));
+    Ok(Loaded { segments, believed, is_unsynced, has_lost_names })
 }
 
 /// Batches without a topic id, and nothing says that they were ever on stable storage: the power went before the first
@@ -163,18 +178,19 @@ fn nobodys_aside(
     Ok(())
 }
 
-/// Producer state, with snapshots believed as far as the log was not scanned.
+/// Producer state, with snapshots believed up to an offset where a scan had to look.
 fn believed_producers(
     args: &OpenLog,
     dir: &Path,
     segments: &[Arc<Segment>],
-    scanned_from: Option<Offset>,
+    believed: Option<Offset>,
 ) -> Result<snapshots::Replayed, StorageError> {
     let log_end = log_end_of(segments);
     if args.config.planted.has(Bug::SnapshotNewerThanLog) {
         return load_producers(&*args.disk, dir, segments, Offset(i64::MAX));
     }
-    remove_snapshots_after(&*args.disk, dir, scanned_from.unwrap_or(log_end).min(log_end))?;
+    remove_snapshots_after(&*args.disk, dir, believed.unwrap_or(log_end).min(log_end))?;
+    snapshots::remove_strays(&*args.disk, dir, segments)?;
     load_producers(&*args.disk, dir, segments, log_end)
 }
 

@@ -6,6 +6,7 @@
 //! the start without touching the `.log` file. Slices of whole batches are made in `segment/slice.rs`.
 
 mod age;
+mod load;
 mod resident;
 mod slice;
 mod trust;
@@ -23,10 +24,10 @@ use parking_lot::RwLock;
 use crate::aside::{is_the_files, move_aside};
 use crate::disk::{Access, Disk, DiskFile};
 use crate::error::{Damage, StorageError, io_at};
-use crate::index::{self, OffsetIndex, Spot};
+use crate::index::{OffsetIndex, Spot};
 use crate::names;
 use crate::open_files::Descriptor;
-use crate::time_index::{self, TimeEntry, TimeIndex};
+use crate::time_index::{TimeEntry, TimeIndex};
 use crate::walk::{Look, Walk, WalkError};
 
 use resident::Watched;
@@ -121,6 +122,20 @@ impl State {
         self.bytes_since_entry += header.total_len() as u64;
         self.size_bytes += header.total_len() as u64;
         self.end_offset = spot.last + 1;
+    }
+
+    /// Adds what the index files of a closed segment end with: its largest timestamp, and its last batch, by which a start
+    /// knows where the `.log` has to end.
+    pub fn end_indexes(&mut self) {
+        if let Some(max) = self.max_timestamp {
+            self.time_index.maybe_append(max);
+        }
+        let Some(last) = self.ring.back().copied() else { return };
+        let last_bytes = self.size_bytes - u64::from(last.position);
+        if self.index.entries() == 0 || self.bytes_since_entry != last_bytes {
+            self.index.append(last);
+            self.bytes_since_entry = last_bytes;
+        }
     }
 }
 
@@ -269,15 +284,15 @@ impl Segment {
         self.look(|state| state.max_timestamp)
     }
 
-    /// Writes what the index files are missing; with `last`, the largest timestamp gets its entry first.
-    /// Returns the files, for the dirty set.
-    pub fn write_indexes(&self, last: bool) -> Result<[Arc<dyn DiskFile>; 2], StorageError> {
+    /// Writes what the index files are missing; with `is_complete`, they get their last entries first. Returns the files,
+    /// for the dirty set.
+    pub fn write_indexes(&self, is_complete: bool) -> Result<[Arc<dyn DiskFile>; 2], StorageError> {
         let (index_path, time_path) = (self.path(names::INDEX), self.path(names::TIME_INDEX));
         let index_file = self.disk.open(&index_path, Access::Write).map_err(io_at("open", &index_path))?;
         let time_file = self.disk.open(&time_path, Access::Write).map_err(io_at("open", &time_path))?;
         self.change(|state| {
-            if let (true, Some(max)) = (last, state.max_timestamp) {
-                state.time_index.maybe_append(max);
+            if is_complete {
+                state.end_indexes();
             }
             state.index.write_to(&*index_file).map_err(io_at("write", &index_path))?;
             state.time_index.write_to(&*time_file).map_err(io_at("write", &time_path))
@@ -285,11 +300,24 @@ impl Segment {
         Ok([index_file, time_file])
     }
 
-    /// Drops the index files' content: they are about to be written anew from `State`.
-    pub fn clear_index_files(&self) -> Result<(), StorageError> {
-        for suffix in [names::INDEX, names::TIME_INDEX] {
+    /// Cuts the index files back to what `State` takes from them: the rest is about to be written from memory.
+    pub fn cut_index_files(&self) -> Result<(), StorageError> {
+        self.cut_index_files_after(|| Ok(()))
+    }
+
+    /// The same, after `before` where anything is lost by it.
+    pub fn cut_index_files_after(
+        &self,
+        before: impl Fn() -> Result<(), StorageError>,
+    ) -> Result<(), StorageError> {
+        let kept = self.look(|state| [state.index.older_bytes(), state.time_index.older_bytes()]);
+        for (suffix, kept_bytes) in [names::INDEX, names::TIME_INDEX].into_iter().zip(kept) {
             let path = self.path(suffix);
-            match self.disk.open(&path, Access::Update).and_then(|file| file.truncate(0)) {
+            let opened = self.disk.open(&path, Access::Update);
+            if opened.as_ref().is_ok_and(|file| file.len_bytes().is_ok_and(|len| len > kept_bytes)) {
+                before()?;
+            }
+            match opened.and_then(|file| file.truncate(kept_bytes)) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 Err(error) if is_the_files(&error) => {
                     drop(move_aside(&*self.disk, &path, 0, error.to_string())?);
@@ -302,96 +330,6 @@ impl Segment {
 
     pub(super) fn open_index(&self, suffix: &str) -> io::Result<Arc<dyn DiskFile>> {
         self.descriptor.open_beside(|| self.disk.open(&self.path(suffix), Access::Read))
-    }
-
-    /// Learns size, indexes and timestamps of a segment that was closed cleanly, reading as little as possible:
-    /// the lengths and last entries of the index files, and the headers behind the last offset entry.
-    /// `Ok(None)`: the index files are not to be trusted, scan instead.
-    pub fn load(
-        disk: &Arc<dyn Disk>,
-        dir: &Arc<Path>,
-        base_offset: Offset,
-        end: Option<Offset>,
-        now_ms: i64,
-    ) -> Result<Option<Segment>, StorageError> {
-        let segment = Segment::with_state(disk, dir, base_offset, State::empty(base_offset), now_ms);
-        let file = segment.file()?;
-        let size_bytes = file.len_bytes().map_err(io_at("measure", &segment.path(names::LOG)))?;
-        let Ok(Some(mut state)) = segment.load_indexes(size_bytes) else { return Ok(None) };
-        let known = match end {
-            // A sealed segment ends where the next one starts.
-            Some(end) => {
-                state.end_offset = end;
-                state.size_bytes = size_bytes;
-                true
-            }
-            None => segment.load_tail(&*file, &mut state, size_bytes),
-        };
-        segment.close_if_sealed();
-        *segment.state.write() = state;
-        Ok(known.then_some(segment))
-    }
-
-    fn load_indexes(&self, size_bytes: u64) -> io::Result<Option<State>> {
-        let mut state = State::empty(self.base_offset);
-        if size_bytes == 0 {
-            return Ok(Some(state));
-        }
-        let (index_file, time_file) = (self.open_index(names::INDEX)?, self.open_index(names::TIME_INDEX)?);
-        let (index_len, time_len) = (index_file.len_bytes()?, time_file.len_bytes()?);
-        if index_len % index::ENTRY_LEN != 0 || time_len % time_index::ENTRY_LEN != 0 {
-            return Ok(None);
-        }
-        state.index = OffsetIndex::new(self.base_offset, (index_len / index::ENTRY_LEN) as u32);
-        let entries = time_len / time_index::ENTRY_LEN;
-        let last = match entries {
-            0 => None,
-            entries => Some(time_index::read_entry(&*time_file, entries - 1, self.base_offset)?),
-        };
-        state.time_index = TimeIndex::new(self.base_offset, entries as u32, last);
-        state.max_timestamp = last;
-        state.max_is_hint = true;
-        // An entry that leads beyond the end of the file: one of the two was cut.
-        let last = state.index.last_entry_in_file(&*index_file)?;
-        Ok(last.is_none_or(|(_, position)| u64::from(position) < size_bytes).then_some(state))
-    }
-
-    /// Walks the headers behind the last offset entry. False: they do not lead to the end of the file.
-    fn load_tail(&self, file: &dyn DiskFile, state: &mut State, size_bytes: u64) -> bool {
-        let start = match state.index.has_older().then(|| self.open_index(names::INDEX)) {
-            Some(Ok(index)) => match state.index.last_entry_in_file(&*index) {
-                Ok(entry) => entry.map_or(0, |(_, position)| u64::from(position)),
-                Err(_) => return false,
-            },
-            Some(Err(_)) => return false,
-            None => 0,
-        };
-        if start > size_bytes {
-            return false;
-        }
-        let mut first = Walk::new(file, Look::Headers, 0, size_bytes);
-        state.first_timestamp = match first.next() {
-            // Under another segment's name.
-            Ok(Some(found)) if found.header.base_offset() < self.base_offset => return false,
-            Ok(found) => found.map(|found| found.header.max_timestamp()),
-            Err(_) => return false,
-        };
-        state.size_bytes = start;
-        state.max_is_hint &= start > 0;
-        if !state.max_is_hint {
-            state.max_timestamp = None;
-        }
-        let mut walk = Walk::new(file, Look::Headers, start, size_bytes);
-        // No entry for what is walked here: the file has one for `start` already and the rest is below the interval.
-        loop {
-            match walk.next() {
-                Ok(None) => return state.size_bytes == size_bytes,
-                Ok(Some(found)) if found.header.base_offset() >= state.end_offset => {
-                    state.push(&found.header, i32::MAX);
-                }
-                Ok(Some(_)) | Err(_) => return false,
-            }
-        }
     }
 
     /// Walks every batch from `position`, for whoever rebuilds something.

@@ -45,6 +45,7 @@ struct Inner {
     off: bool,
     operations: u64,
     reads: u64,
+    read_bytes: u64,
     cut_after: Option<u64>,
     record: Option<Vec<Op>>,
     faults: Faults,
@@ -66,6 +67,11 @@ impl SimDisk {
     /// How often files were read, so that a test can say "without reading".
     pub fn reads(&self) -> u64 {
         self.0.lock().reads
+    }
+
+    /// Bytes that were read, so that a test can say how much a start looks at.
+    pub fn read_bytes(&self) -> u64 {
+        self.0.lock().read_bytes
     }
 
     /// After that many more operations the power goes: the last one may be torn, all later ones fail.
@@ -382,11 +388,14 @@ impl DiskFile for SimFile {
         inner.reads += 1;
         let wanted = inner.faults.of_read(buffer.len())?;
         inner.counts.short_reads += u64::from(wanted < buffer.len());
-        inner.state.read(self.inode, &mut buffer[..wanted], position)
+        let read = inner.state.read(self.inode, &mut buffer[..wanted], position)?;
+        inner.read_bytes += read as u64;
+        Ok(read)
     }
 
     fn write_at(&self, slices: &[IoSlice<'_>], position: u64) -> io::Result<()> {
-        let bytes = slices.iter().flat_map(|slice| slice.iter().copied()).collect();
+        let mut bytes = Vec::with_capacity(slices.iter().map(|slice| slice.len()).sum());
+        slices.iter().for_each(|slice| bytes.extend_from_slice(slice));
         self.inner()?.write(self.inode, position, bytes)
     }
 

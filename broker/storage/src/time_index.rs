@@ -10,6 +10,7 @@ use std::io::{self, IoSlice};
 use logspine_protocol::types::Offset;
 
 use crate::disk::{DiskFile, read_exact_at};
+use crate::index::count_while;
 
 /// Bytes of an entry in the file.
 pub(crate) const ENTRY_LEN: u64 = 12;
@@ -35,6 +36,31 @@ impl TimeIndex {
     /// The index of a segment whose file holds `older` entries, the last of which is `last`.
     pub fn new(base_offset: Offset, older: u32, last: Option<TimeEntry>) -> TimeIndex {
         TimeIndex { base_offset, older, memory: Vec::new(), written: 0, last }
+    }
+
+    /// The entries of an earlier process that rise up to `offset`.
+    pub fn rising_to(file: &dyn DiskFile, base_offset: Offset, offset: Offset) -> io::Result<TimeIndex> {
+        let mut newest: Option<TimeEntry> = None;
+        let older = count_while(file, |bytes| {
+            let entry = decode(bytes, base_offset);
+            let rises = newest
+                .is_none_or(|before| before.timestamp < entry.timestamp && before.offset < entry.offset);
+            if rises && entry.offset <= offset {
+                newest = Some(entry);
+            }
+            rises && entry.offset <= offset
+        })?;
+        Ok(TimeIndex::new(base_offset, older, newest))
+    }
+
+    /// The newest entry.
+    pub fn last(&self) -> Option<TimeEntry> {
+        self.last
+    }
+
+    /// Bytes of the entries in the file that are not in memory.
+    pub fn older_bytes(&self) -> u64 {
+        u64::from(self.older) * ENTRY_LEN
     }
 
     /// Entries in all.
@@ -110,14 +136,17 @@ impl TimeIndex {
 
 /// The n-th entry of a file.
 pub(crate) fn read_entry(file: &dyn DiskFile, number: u64, base_offset: Offset) -> io::Result<TimeEntry> {
-    let mut timestamp = [0; 8];
-    let mut relative = [0; 4];
-    read_exact_at(file, &mut timestamp, number * ENTRY_LEN)?;
-    read_exact_at(file, &mut relative, number * ENTRY_LEN + 8)?;
-    Ok(TimeEntry {
+    let mut bytes = [0; ENTRY_LEN as usize];
+    read_exact_at(file, &mut bytes, number * ENTRY_LEN)?;
+    Ok(decode(&bytes, base_offset))
+}
+
+fn decode(bytes: &[u8; ENTRY_LEN as usize], base_offset: Offset) -> TimeEntry {
+    let [timestamp @ .., a, b, c, d] = *bytes;
+    TimeEntry {
         timestamp: i64::from_be_bytes(timestamp),
-        offset: base_offset + i64::from(u32::from_be_bytes(relative)),
-    })
+        offset: base_offset + i64::from(u32::from_be_bytes([a, b, c, d])),
+    }
 }
 
 #[cfg(test)]

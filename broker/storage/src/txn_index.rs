@@ -172,6 +172,20 @@ impl TxnIndex {
         Ok(())
     }
 
+    /// The entries of one segment whose markers lie below an offset.
+    pub fn markers_below(
+        &self,
+        base_offset: Offset,
+        offset: Offset,
+    ) -> Result<Vec<AbortedTxn>, StorageError> {
+        let path = self.path(base_offset);
+        let Some(file) = self.open_file(base_offset).map_err(io_at("open", &path))? else {
+            return Ok(Vec::new());
+        };
+        let below = first_at_or_above(&*file, offset).map_err(io_at("read", &path))?;
+        (0..below).map(|number| read_entry(&*file, number).map_err(io_at("read", &path))).collect()
+    }
+
     /// Forgets transactions whose markers were cut off. Files of segments that went as a whole
     /// are gone already.
     pub fn truncate(&self, log_end: Offset) -> Result<(), StorageError> {

@@ -66,7 +66,12 @@ fn starts(program: &str, arguments: &[&str]) -> bool {
 
 /// Runs a program against this broker, with its address first; what it printed.
 pub fn run(program: &mut Command, broker: &Broker, arguments: &[&str]) -> String {
-    let output = program.arg(broker.address()).args(arguments).stdin(Stdio::null()).output().unwrap();
+    run_at(program, &broker.address(), arguments)
+}
+
+/// The same with the addresses of several brokers.
+pub fn run_at(program: &mut Command, bootstrap: &str, arguments: &[&str]) -> String {
+    let output = program.arg(bootstrap).args(arguments).stdin(Stdio::null()).output().unwrap();
     let printed = String::from_utf8(output.stdout).unwrap();
     if !output.status.success() {
         let last: Vec<_> = printed.lines().rev().take(10).collect();

@@ -77,20 +77,7 @@ const NOT_SERVED: &[(&[ApiKey], &str)] = &[
         "no authentication",
     ),
     (&[ApiKey::DescribeClientQuotas, ApiKey::AlterClientQuotas], "no quotas yet"),
-    (
-        &[ApiKey::ElectLeaders, ApiKey::AlterPartitionReassignments, ApiKey::AlterReplicaLogDirs],
-        "one replica and one data directory: nothing can move",
-    ),
-    (
-        &[
-            ApiKey::DescribeQuorum,
-            ApiKey::AddRaftVoter,
-            ApiKey::RemoveRaftVoter,
-            ApiKey::UpdateFeatures,
-            ApiKey::UnregisterBroker,
-        ],
-        "one voter, whose quorum is not managed from outside",
-    ),
+    (&[ApiKey::AlterReplicaLogDirs], "one data directory: a replica cannot move to another"),
     (
         &[ApiKey::ConsumerGroupHeartbeat, ApiKey::ConsumerGroupDescribe],
         "classic groups only; a client falls back unless group.protocol=consumer is set",

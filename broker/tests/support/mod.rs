@@ -7,7 +7,9 @@
 #![allow(dead_code, reason = "each test uses its part of this")]
 
 pub mod calls;
+pub mod cluster;
 pub mod forge;
+pub mod groups;
 pub mod page_cache;
 pub mod raw;
 
@@ -15,6 +17,7 @@ use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 /// Longer than any start in these tests; a broker that is not ready by then hangs.
@@ -36,9 +39,18 @@ pub fn needs(test: &str, program: &str) -> bool {
     found
 }
 
-/// A port that nobody listens on now.
+/// A port that nobody listens on now, another one each time, and none that the kernel gives to connections: a broker that
+/// was killed finds its own free again. Processes begin far from each other.
 pub fn free_port() -> u16 {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()
+    static TAKEN: AtomicU32 = AtomicU32::new(0);
+    const PORTS: std::ops::Range<u32> = 10_000..32_000;
+    loop {
+        let number = std::process::id().wrapping_mul(31) + TAKEN.fetch_add(1, Ordering::Relaxed);
+        let port = (PORTS.start + number % (PORTS.end - PORTS.start)) as u16;
+        if TcpListener::bind(("127.0.0.1", port)).is_ok() {
+            return port;
+        }
+    }
 }
 
 /// A data directory and the broker that may run on it.
@@ -72,6 +84,11 @@ impl Broker {
     /// Other overrides from the next start on.
     pub fn reconfigure(&mut self, overrides: &[&str]) {
         self.overrides = overrides.iter().map(|text| text.to_string()).collect();
+    }
+
+    /// One more override from the next start on.
+    pub fn also(&mut self, pair: &str) {
+        self.overrides.push(pair.to_owned());
     }
 
     pub fn address(&self) -> String {

@@ -3,6 +3,8 @@
 //! Changes are incremental (KIP-339): what is not named stays as it is. A broker's own configs are asked of and
 //! changed at that broker, everything else anywhere. Sources and types are Kafka's `DescribeConfigsResponse`.
 
+use std::collections::BTreeMap;
+
 use logspine_protocol::messages::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResourceResult, DescribeConfigsResponse,
 };
@@ -186,6 +188,42 @@ impl Admin {
             ..DescribeConfigsRequest::default()
         };
         self.client.retrying(|| self.describe_configs_once(resource, &request)).await
+    }
+
+    /// One config of many topics in one request, by topic; those that do not exist are left out.
+    pub async fn describe_topics_config(
+        &self,
+        topics: &[&str],
+        key: &str,
+    ) -> Result<BTreeMap<String, String>, ClientError> {
+        let resource = |name: &&str| DescribeConfigsResource {
+            resource_type: Resource::Topic(String::new()).kind(),
+            resource_name: (*name).to_owned().into(),
+            configuration_keys: Some(vec![key.to_owned().into()]),
+        };
+        let request = DescribeConfigsRequest {
+            resources: topics.iter().map(resource).collect(),
+            ..DescribeConfigsRequest::default()
+        };
+        self.client.retrying(|| self.describe_topics_config_once(&request)).await
+    }
+
+    async fn describe_topics_config_once(
+        &self,
+        request: &DescribeConfigsRequest<'_>,
+    ) -> Result<BTreeMap<String, String>, ClientError> {
+        let reply = self.client.call_any(request).await?;
+        let response = reply.decode::<DescribeConfigsResponse<'_>>()?;
+        let mut values = BTreeMap::new();
+        for result in &response.results {
+            match reply.check(result.error_code, &result.resource_name, result.error_message.as_deref()) {
+                Err(error) if error.is_unknown_topic() => continue,
+                outcome => outcome?,
+            }
+            let value = result.configs.first().and_then(|config| config.value.as_deref());
+            values.extend(value.map(|value| (result.resource_name.clone().into_owned(), value.to_owned())));
+        }
+        Ok(values)
     }
 
     async fn describe_configs_once(

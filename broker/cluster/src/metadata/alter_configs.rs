@@ -14,10 +14,10 @@ use super::configs::{
 use super::create_topics::repeated;
 use super::image::{ConfigResource, MetadataImage, ResourceType};
 use super::machine::Decision;
+use super::outcome::{Outcome, RequestError, RequestErrorCode};
 use super::record::MetadataRecord;
 use super::request::{
-    AlterOp, IncrementalAlteration, Outcome, RequestError, RequestErrorCode, ResourceAlteration,
-    ResourceIncrementalAlteration, Settings,
+    AlterOp, IncrementalAlteration, ResourceAlteration, ResourceIncrementalAlteration, Settings,
 };
 use super::topic_name::is_internal;
 
@@ -139,6 +139,16 @@ fn check_exists(image: &MetadataImage, resource: &ConfigResource) -> Result<(), 
     }
 }
 
+/// What the whole cluster must agree on is no single broker's to say. Kafka's sentence.
+fn check_cluster_wide(resource: &ConfigResource, name: &str) -> Result<(), RequestError> {
+    let is_one_broker = resource.kind == ResourceType::Broker && !resource.name.is_empty();
+    if is_one_broker && broker_key(name).is_some_and(|key| key.cluster_wide) {
+        let message = format!("Broker-level {name} cannot be altered while ELR is enabled.");
+        return Err(RequestError::new(RequestErrorCode::InvalidConfig, message));
+    }
+    Ok(())
+}
+
 /// What would trim the broker's own topics by age or size is refused, not only ignored.
 fn check_internal(resource: &ConfigResource, name: &str, value: &str) -> Result<(), RequestError> {
     let is_own = resource.kind == ResourceType::Topic && is_internal(&resource.name);
@@ -153,6 +163,7 @@ fn check_internal(resource: &ConfigResource, name: &str, value: &str) -> Result<
 
 fn validate(resource: &ConfigResource, name: &str, value: &str) -> Result<(), RequestError> {
     check_internal(resource, name, value)?;
+    check_cluster_wide(resource, name)?;
     match resource.kind {
         ResourceType::Topic => validate_topic_change(name, value)?,
         ResourceType::Broker => validate_broker_change(name, value)?,

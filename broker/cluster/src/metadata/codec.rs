@@ -5,17 +5,20 @@
 //! the others hold.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 use logspine_protocol::records::metadata as schema;
-use logspine_protocol::records::metadata::register_broker_record::BrokerEndpoint;
+use logspine_protocol::records::metadata::register_broker_record::{BrokerEndpoint, BrokerFeature};
 use logspine_protocol::types::{BrokerId, LeaderEpoch, PartitionIndex, TopicId};
 use logspine_protocol::wire::DecodeError;
 use thiserror::Error;
 
+use super::features::Levels;
 use super::image::{Broker, ConfigResource, Endpoint, Partition, ResourceType};
-use super::record::{LeaderChange, MetadataRecord, PartitionChange};
+use super::record::{BrokerRegistrationChange, LeaderChange, MetadataRecord, PartitionChange};
 
 const REGISTER_BROKER_VERSION: i16 = 3;
+const BROKER_REGISTRATION_CHANGE_VERSION: i16 = 2;
 const PARTITION_VERSION: i16 = 2;
 /// The schemas that have one version only.
 const FIRST_VERSION: i16 = 0;
@@ -56,6 +59,13 @@ impl MetadataRecord {
             }
             MetadataRecord::RegisterBroker(broker) => {
                 (register_broker(broker).into(), REGISTER_BROKER_VERSION)
+            }
+            MetadataRecord::BrokerRegistrationChange(change) => {
+                (broker_change_record(change).into(), BROKER_REGISTRATION_CHANGE_VERSION)
+            }
+            MetadataRecord::UnregisterBroker { broker_id, broker_epoch } => {
+                let (broker_id, broker_epoch) = (broker_id.0, *broker_epoch);
+                (schema::UnregisterBrokerRecord { broker_id, broker_epoch }.into(), FIRST_VERSION)
             }
             MetadataRecord::Topic { name, topic_id } => {
                 let record = schema::TopicRecord { name: name.into(), topic_id: *topic_id };
@@ -98,15 +108,37 @@ fn register_broker(broker: &Broker) -> schema::RegisterBrokerRecord<'_> {
         port: endpoint.port,
         security_protocol: endpoint.security_protocol,
     };
+    let feature = |(name, levels): (&String, &Levels)| BrokerFeature {
+        name: name.clone().into(),
+        min_supported_version: levels.min,
+        max_supported_version: levels.max,
+    };
     schema::RegisterBrokerRecord {
         broker_id: broker.id.0,
         incarnation_id: broker.incarnation_id,
         broker_epoch: broker.epoch,
         end_points: broker.endpoints.iter().map(end_point).collect(),
+        features: broker.features.iter().map(feature).collect(),
         rack: broker.rack.as_deref().map(Cow::Borrowed),
         fenced: broker.fenced,
+        in_controlled_shutdown: broker.in_controlled_shutdown,
         log_dirs: broker.log_dirs.clone(),
         ..schema::RegisterBrokerRecord::default()
+    }
+}
+
+fn broker_change_record(change: &BrokerRegistrationChange) -> schema::BrokerRegistrationChangeRecord {
+    schema::BrokerRegistrationChangeRecord {
+        broker_id: change.broker_id.0,
+        broker_epoch: change.broker_epoch,
+        fenced: match change.fenced {
+            Some(true) => 1,
+            Some(false) => -1,
+            None => 0,
+        },
+        in_controlled_shutdown: change.in_controlled_shutdown.into(),
+        log_dirs: change.log_dirs.clone(),
+        cordoned_log_dirs: None,
     }
 }
 
@@ -161,6 +193,13 @@ fn from_schema(record: schema::MetadataRecord<'_>) -> Result<MetadataRecord, Rec
             MetadataRecord::FeatureLevel { name: r.name.into_owned(), level: r.feature_level }
         }
         Schema::RegisterBroker(r) => MetadataRecord::RegisterBroker(broker(r)),
+        Schema::BrokerRegistrationChange(r) => MetadataRecord::BrokerRegistrationChange(broker_change(r)),
+        Schema::FenceBroker(r) => MetadataRecord::BrokerRegistrationChange(fencing(r.id, r.epoch, true)),
+        Schema::UnfenceBroker(r) => MetadataRecord::BrokerRegistrationChange(fencing(r.id, r.epoch, false)),
+        Schema::UnregisterBroker(r) => MetadataRecord::UnregisterBroker {
+            broker_id: BrokerId(r.broker_id),
+            broker_epoch: r.broker_epoch,
+        },
         Schema::Topic(r) => MetadataRecord::Topic { name: r.name.into_owned(), topic_id: r.topic_id },
         Schema::RemoveTopic(r) => MetadataRecord::RemoveTopic { topic_id: r.topic_id },
         Schema::Partition(r) => MetadataRecord::Partition {
@@ -201,6 +240,10 @@ fn broker(record: schema::RegisterBrokerRecord<'_>) -> Broker {
         port: e.port,
         security_protocol: e.security_protocol,
     };
+    let levels = |f: BrokerFeature<'_>| {
+        let levels = Levels { min: f.min_supported_version, max: f.max_supported_version };
+        (f.name.into_owned(), levels)
+    };
     Broker {
         id: BrokerId(record.broker_id),
         epoch: record.broker_epoch,
@@ -208,7 +251,32 @@ fn broker(record: schema::RegisterBrokerRecord<'_>) -> Broker {
         endpoints: record.end_points.into_iter().map(endpoint).collect(),
         rack: record.rack.map(Cow::into_owned),
         fenced: record.fenced,
+        in_controlled_shutdown: record.in_controlled_shutdown,
         log_dirs: record.log_dirs,
+        features: record.features.into_iter().map(levels).collect::<BTreeMap<_, _>>(),
+    }
+}
+
+fn broker_change(record: schema::BrokerRegistrationChangeRecord) -> BrokerRegistrationChange {
+    BrokerRegistrationChange {
+        broker_id: BrokerId(record.broker_id),
+        broker_epoch: record.broker_epoch,
+        fenced: match record.fenced {
+            0 => None,
+            direction => Some(direction > 0),
+        },
+        in_controlled_shutdown: record.in_controlled_shutdown > 0,
+        log_dirs: record.log_dirs,
+    }
+}
+
+/// The records that Kafka wrote before `BrokerRegistrationChangeRecord`.
+fn fencing(id: i32, broker_epoch: i64, fenced: bool) -> BrokerRegistrationChange {
+    BrokerRegistrationChange {
+        broker_id: BrokerId(id),
+        broker_epoch,
+        fenced: Some(fenced),
+        ..BrokerRegistrationChange::default()
     }
 }
 
@@ -261,94 +329,4 @@ fn non_empty(brokers: &[BrokerId]) -> Option<Vec<i32>> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// One of each, with every field away from its default.
-    fn samples() -> Vec<MetadataRecord> {
-        let ids = |ids: &[i32]| ids.iter().copied().map(BrokerId).collect::<Vec<_>>();
-        let topic_id = TopicId([7; 16]);
-        let endpoint =
-            Endpoint { listener: "INTERNAL".into(), host: "b0".into(), port: 65_535, security_protocol: 0 };
-        let broker = Broker {
-            id: BrokerId(4),
-            epoch: 9,
-            incarnation_id: TopicId([3; 16]),
-            endpoints: vec![endpoint],
-            rack: Some("a".into()),
-            fenced: true,
-            log_dirs: vec![TopicId([5; 16])],
-        };
-        let partition = Partition {
-            replicas: ids(&[1, 2]),
-            isr: ids(&[2]),
-            leader: BrokerId(2),
-            leader_epoch: LeaderEpoch(6),
-            partition_epoch: 8,
-            removing_replicas: ids(&[1]),
-            adding_replicas: ids(&[3]),
-            leader_recovery_state: 1,
-            directories: vec![TopicId([1; 16]), TopicId::ZERO],
-            eligible_leader_replicas: ids(&[1]),
-            last_known_elr: ids(&[4]),
-        };
-        let change = PartitionChange {
-            topic_id,
-            index: PartitionIndex(3),
-            leader: LeaderChange::To(BrokerId(-1)),
-            isr: Some(ids(&[])),
-            replicas: Some(ids(&[1])),
-            removing_replicas: Some(ids(&[2])),
-            adding_replicas: Some(ids(&[3])),
-            leader_recovery_state: Some(0),
-            directories: Some(vec![TopicId::ZERO]),
-            eligible_leader_replicas: Some(ids(&[4])),
-            last_known_elr: Some(ids(&[5])),
-        };
-        let config = |value: Option<&str>| MetadataRecord::Config {
-            resource: ConfigResource::topic("orders"),
-            name: "retention.ms".into(),
-            value: value.map(str::to_owned),
-        };
-        vec![
-            MetadataRecord::NoOp,
-            MetadataRecord::FeatureLevel { name: "metadata.version".into(), level: 30 },
-            MetadataRecord::RegisterBroker(broker),
-            MetadataRecord::Topic { name: "orders".into(), topic_id },
-            MetadataRecord::RemoveTopic { topic_id },
-            MetadataRecord::Partition { topic_id, index: PartitionIndex(3), partition },
-            MetadataRecord::PartitionChange(change),
-            MetadataRecord::PartitionChange(PartitionChange { topic_id, ..PartitionChange::default() }),
-            config(Some("5")),
-            config(None),
-            MetadataRecord::ProducerIds { broker_id: BrokerId(1), broker_epoch: 2, next_producer_id: 3000 },
-        ]
-    }
-
-    #[test]
-    fn every_record_comes_back_as_it_was_written() {
-        for record in samples() {
-            assert_eq!(MetadataRecord::decode(&record.encode()), Ok(record));
-        }
-    }
-
-    #[test]
-    fn the_frame_is_kafkas() {
-        // Frame version 1, record type 2 (TopicRecord), version 0, then the body.
-        let bytes = MetadataRecord::Topic { name: "x".into(), topic_id: TopicId([9; 16]) }.encode();
-        assert_eq!(bytes[..3], [1, 2, 0]);
-        assert_eq!(bytes[3..5], [2, b'x']);
-    }
-
-    #[test]
-    fn bytes_that_mean_nothing_here_are_refused_with_words() {
-        let acl = schema::RemoveAccessControlEntryRecord { id: TopicId([1; 16]) };
-        let bytes = schema::MetadataRecord::from(acl).encode(0).unwrap();
-        assert_eq!(
-            MetadataRecord::decode(&bytes).unwrap_err().to_string(),
-            "RemoveAccessControlEntryRecord has no meaning in this version"
-        );
-        assert!(MetadataRecord::decode(&[]).is_err());
-        assert!(MetadataRecord::decode(&[1, 2, 0, 9]).is_err());
-    }
-}
+mod tests;

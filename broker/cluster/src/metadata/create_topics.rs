@@ -8,13 +8,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use logspine_protocol::types::{BrokerId, LeaderEpoch, PartitionIndex, TopicId};
 
 use super::configs::{ConfigMap, broker_number, validate_topic_change, validate_topic_set};
-use super::image::{ConfigResource, MetadataImage, Partition};
+use super::image::{ConfigResource, MetadataImage, NO_LEADER, Partition};
 use super::machine::Decision;
+use super::outcome::{CreatedTopic, DeletedTopic, Outcome, RequestError, RequestErrorCode};
 use super::placement;
 use super::record::MetadataRecord;
-use super::request::{
-    CreatedTopic, DeletedTopic, NewTopic, Outcome, RequestError, RequestErrorCode, Settings, TopicRef,
-};
+use super::request::{NewTopic, Settings, TopicRef};
 use super::topic_name::{CLUSTER_METADATA_TOPIC_NAME, validate_topic_name};
 
 /// Most partitions that one request may create.
@@ -151,7 +150,7 @@ fn automatic(
         return refuse(RequestErrorCode::InvalidPartitions, message);
     }
     let count = within_bound(count, partitions_left)?;
-    placement::place(image, topic.topic_id, 0, count, replication_factor).or_else(|why| {
+    placement::place(image, topic.topic_id, std::iter::empty(), count, replication_factor).or_else(|why| {
         let message = format!("Unable to replicate the partition {replication_factor} time(s): {why}");
         refuse(RequestErrorCode::InvalidReplicationFactor, message)
     })
@@ -188,6 +187,7 @@ fn manual(
             return refuse(RequestErrorCode::InvalidReplicaAssignment, message);
         }
         check_assignment(image, replicas, expected)?;
+        check_is_led(image, *index, replicas)?;
         expected = Some(replicas.len());
         replicas_by_index.insert(*index, replicas.clone());
     }
@@ -224,11 +224,24 @@ pub(super) fn check_assignment(
              with previous partitions, which have {others} replica(s).",
             replicas.len()
         )),
-        _ if replicas.iter().all(|id| image.broker(*id).is_none_or(|broker| broker.fenced)) => {
-            invalid("All brokers specified in the manual partition assignment are fenced.".to_owned())
-        }
         _ => Ok(()),
     }
+}
+
+/// A new partition needs somebody to lead it at once.
+pub(super) fn check_is_led(
+    image: &MetadataImage,
+    index: PartitionIndex,
+    replicas: &[BrokerId],
+) -> Result<(), RequestError> {
+    if replicas.iter().any(|id| image.is_active(*id)) {
+        return Ok(());
+    }
+    let message = format!(
+        "All brokers specified in the manual partition assignment for partition {index} are fenced or in controlled \
+         shutdown."
+    );
+    refuse(RequestErrorCode::InvalidReplicaAssignment, message)
 }
 
 /// New partitions begin with every usable replica in sync, led by the first of them.
@@ -238,11 +251,10 @@ pub(super) fn partition_records(
     first: i32,
     replicas: Vec<Vec<BrokerId>>,
 ) -> impl Iterator<Item = MetadataRecord> {
-    let usable = |id: &BrokerId| image.broker(*id).is_some_and(|broker| !broker.fenced);
     let record = move |(index, replicas): (i32, Vec<BrokerId>)| {
-        let isr: Vec<BrokerId> = replicas.iter().copied().filter(usable).collect();
+        let isr: Vec<BrokerId> = replicas.iter().copied().filter(|id| image.is_active(*id)).collect();
         let partition = Partition {
-            leader: isr.first().copied().unwrap_or(BrokerId(-1)),
+            leader: isr.first().copied().unwrap_or(NO_LEADER),
             isr,
             leader_epoch: LeaderEpoch(0),
             directories: vec![TopicId::ZERO; replicas.len()],

@@ -1,88 +1,33 @@
-//! The state that the metadata log adds up to, and the one function that changes it: `replay`.
+//! The state that the metadata log adds up to. One function changes it: `replay`, in `image/replay.rs`.
 //!
 //! Maps are ordered, so two images that replayed the same records are equal to the byte. The large ones share their
 //! trees between images (`rpds`): a clone for publication costs a few counters, and a change copies one path of a
 //! tree. Measured in a debug build, the 10,000th topic took 0.06 ms so, and 49 ms with maps copied on first write.
 //! No lookups here know the wire.
 
+mod broker;
+mod index;
+mod replay;
+mod topic;
+
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use logspine_protocol::types::{BrokerId, LeaderEpoch, PartitionIndex, TopicId};
+use logspine_protocol::types::{BrokerId, TopicId};
 use rpds::RedBlackTreeMapSync as SharedMap;
+use serde::{Deserialize, Serialize};
 
 use super::configs::{CleanupPolicy, ConfigMap, Layers, TopicConfig};
-use super::record::{LeaderChange, MetadataRecord, PartitionChange};
 use super::topic_name::{collision_key, is_internal};
+use index::Index;
 
-/// Where one listener of a broker is reached. `security_protocol` is Kafka's number (0 = PLAINTEXT).
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Endpoint {
-    pub listener: String,
-    pub host: String,
-    pub port: u16,
-    pub security_protocol: i16,
-}
-
-/// A registered broker.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Broker {
-    pub id: BrokerId,
-    /// Grows with every registration in the cluster; guards against a broker's earlier life.
-    pub epoch: i64,
-    /// Drawn anew by every broker process.
-    pub incarnation_id: TopicId,
-    pub endpoints: Vec<Endpoint>,
-    pub rack: Option<String>,
-    /// A fenced broker is registered, but gets no partitions and leads none.
-    pub fenced: bool,
-    pub log_dirs: Vec<TopicId>,
-}
-
-impl Broker {
-    /// The endpoint of a listener, by its name.
-    pub fn endpoint(&self, listener: &str) -> Option<&Endpoint> {
-        self.endpoints.iter().find(|endpoint| endpoint.listener == listener)
-    }
-}
-
-/// One partition, as the controller decided it. A leader of -1 is no leader.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Partition {
-    /// In order of preference: the first should lead.
-    pub replicas: Vec<BrokerId>,
-    pub isr: Vec<BrokerId>,
-    pub leader: BrokerId,
-    pub leader_epoch: LeaderEpoch,
-    /// Raised by every change.
-    pub partition_epoch: i32,
-    pub removing_replicas: Vec<BrokerId>,
-    pub adding_replicas: Vec<BrokerId>,
-    /// 1 while a leader that was elected uncleanly has not recovered.
-    pub leader_recovery_state: i8,
-    /// The directory of each replica; zero where none is assigned.
-    pub directories: Vec<TopicId>,
-    pub eligible_leader_replicas: Vec<BrokerId>,
-    pub last_known_elr: Vec<BrokerId>,
-}
-
-/// A topic and its partitions, by index.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Topic {
-    pub name: Arc<str>,
-    pub topic_id: TopicId,
-    pub partitions: BTreeMap<PartitionIndex, Partition>,
-}
-
-impl Topic {
-    pub fn replication_factor(&self) -> usize {
-        self.partitions.values().next().map_or(0, |partition| partition.replicas.len())
-    }
-}
+pub use broker::{Broker, Endpoint};
+pub(super) use index::{Concern, Load};
+pub use topic::{NO_LEADER, Partition, Partitions, Topic};
 
 /// What a setting belongs to. The number is Kafka's `ConfigResource.Type`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[repr(i8)]
 pub enum ResourceType {
     Topic = 2,
@@ -90,7 +35,7 @@ pub enum ResourceType {
 }
 
 /// A topic's name, a broker's id in decimal, or the empty name for the default of all brokers.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ConfigResource {
     pub kind: ResourceType,
     pub name: String,
@@ -115,6 +60,7 @@ impl ConfigResource {
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct MetadataImage {
     topics: SharedMap<TopicId, Arc<Topic>>,
+    index: Index,
     names: SharedMap<Arc<str>, TopicId>,
     /// From a name with every '.' as '_' to the topic that bears it.
     collisions: SharedMap<String, TopicId>,
@@ -158,12 +104,36 @@ impl MetadataImage {
         self.collisions.get(&collision_key(name)).and_then(|id| self.topics.get(id))
     }
 
+    /// Topics with a partition that this concerns, in the order of their ids.
+    pub(super) fn topics_of(&self, concern: Concern) -> impl Iterator<Item = &Arc<Topic>> {
+        self.index.topics(concern).filter_map(|id| self.topics.get(&id))
+    }
+
+    /// What is placed on a broker.
+    pub(super) fn load(&self, broker: BrokerId) -> Load {
+        self.index.load(broker)
+    }
+
+    /// How many brokers there are, or will be once all have come that the file lists as controllers.
+    pub fn size(&self, file: &ConfigMap) -> usize {
+        let listed = ["controller.quorum.voters", "controller.quorum.bootstrap.servers"].map(|name| {
+            let list = file.get(name).map_or("", String::as_str);
+            list.split(',').filter(|entry| !entry.trim().is_empty()).count()
+        });
+        listed.into_iter().fold(self.brokers.len(), usize::max)
+    }
+
     pub fn brokers(&self) -> impl Iterator<Item = &Broker> {
         self.brokers.values()
     }
 
     pub fn broker(&self, id: BrokerId) -> Option<&Broker> {
         self.brokers.get(&id)
+    }
+
+    /// Whether a broker may become a leader and join in-sync sets.
+    pub fn is_active(&self, id: BrokerId) -> bool {
+        self.broker(id).is_some_and(Broker::is_active)
     }
 
     /// The settings of one resource; empty when it has none.
@@ -191,7 +161,13 @@ impl MetadataImage {
 
     /// The layers in which the settings of a topic are looked up on one broker.
     pub fn topic_layers<'a>(&'a self, topic: &str, broker: BrokerId, file: &'a ConfigMap) -> Layers<'a> {
-        Layers { topic: self.configs(&ConfigResource::topic(topic)), ..self.broker_layers(broker, file) }
+        let layers = self.broker_layers(broker, file);
+        let replicas = self.topic_by_name(topic).map(|topic| topic.partitions.least_replicas());
+        Layers {
+            topic: self.configs(&ConfigResource::topic(topic)),
+            replicas: replicas.unwrap_or(layers.replicas),
+            ..layers
+        }
     }
 
     /// The layers in which a broker's own settings are looked up.
@@ -201,6 +177,7 @@ impl MetadataImage {
             broker: self.configs(&ConfigResource::broker(broker)),
             cluster: self.configs(&ConfigResource::cluster()),
             file,
+            replicas: self.size(file),
         }
     }
 
@@ -217,6 +194,9 @@ impl MetadataImage {
     /// Which topics differ from an earlier image: one walk over both, comparing pointers before contents.
     pub fn topics_since(&self, before: &MetadataImage) -> TopicsDelta {
         let mut delta = TopicsDelta::default();
+        if self.topics.ptr_eq(&before.topics) {
+            return delta;
+        }
         let (mut old, mut new) = (before.topics.iter().peekable(), self.topics.iter().peekable());
         loop {
             let order = match (old.peek(), new.peek()) {
@@ -236,129 +216,16 @@ impl MetadataImage {
         }
     }
 
-    /// Resources whose settings differ from an earlier image, those that lost them all included.
+    /// Resources whose settings differ from an earlier image: those that lost them all included, and topics whose
+    /// defaults follow a number of replicas that is another now.
     pub fn configs_since(&self, before: &MetadataImage) -> Vec<ConfigResource> {
+        let replicas = |topic: &Topic| topic.partitions.least_replicas();
+        let resized = self.topics_since(before).changed.into_iter().filter(|topic| {
+            before.topic_by_id(topic.topic_id).is_some_and(|old| replicas(old) != replicas(topic))
+        });
+        let resized: Vec<_> = resized.map(|topic| ConfigResource::topic(&topic.name)).collect();
         let changed = self.configs.iter().filter(|(resource, set)| before.configs(resource) != *set);
         let emptied = before.configs.keys().filter(|resource| !self.configs.contains_key(*resource));
-        changed.map(|(resource, _)| resource).chain(emptied).cloned().collect()
-    }
-
-    /// Applies one committed record. Total: a record about something that is gone changes nothing.
-    pub fn replay(&mut self, record: &MetadataRecord) {
-        match record {
-            MetadataRecord::NoOp => {}
-            MetadataRecord::FeatureLevel { name, level: 0 } => {
-                Arc::make_mut(&mut self.features).remove(name);
-            }
-            MetadataRecord::FeatureLevel { name, level } => {
-                Arc::make_mut(&mut self.features).insert(name.clone(), *level);
-            }
-            MetadataRecord::RegisterBroker(broker) => {
-                self.last_broker_epoch = self.last_broker_epoch.max(broker.epoch);
-                Arc::make_mut(&mut self.brokers).insert(broker.id, broker.clone());
-            }
-            MetadataRecord::Topic { name, topic_id } => self.replay_topic(name, *topic_id),
-            MetadataRecord::RemoveTopic { topic_id } => self.replay_remove_topic(*topic_id),
-            MetadataRecord::Partition { topic_id, index, partition } => {
-                if let Some(topic) = self.topic_mut(*topic_id) {
-                    topic.partitions.insert(*index, partition.clone());
-                }
-            }
-            MetadataRecord::PartitionChange(change) => self.replay_partition_change(change),
-            MetadataRecord::Config { resource, name, value } => {
-                self.replay_config(resource, name, value.as_deref());
-            }
-            MetadataRecord::ProducerIds { next_producer_id, .. } => self.next_producer_id = *next_producer_id,
-        }
-    }
-
-    fn topic_mut(&mut self, topic_id: TopicId) -> Option<&mut Topic> {
-        self.topics.get_mut(&topic_id).map(Arc::make_mut)
-    }
-
-    fn replay_topic(&mut self, name: &str, topic_id: TopicId) {
-        let name: Arc<str> = name.into();
-        self.names.insert_mut(name.clone(), topic_id);
-        self.collisions.insert_mut(collision_key(&name), topic_id);
-        let topic = Topic { name, topic_id, partitions: BTreeMap::new() };
-        self.topics.insert_mut(topic_id, Arc::new(topic));
-    }
-
-    fn replay_remove_topic(&mut self, topic_id: TopicId) {
-        let Some(topic) = self.topics.get(&topic_id).cloned() else { return };
-        self.topics.remove_mut(&topic_id);
-        self.names.remove_mut(&topic.name);
-        self.collisions.remove_mut(&collision_key(&topic.name));
-        self.configs.remove_mut(&ConfigResource::topic(&topic.name));
-    }
-
-    fn replay_partition_change(&mut self, change: &PartitionChange) {
-        let partition =
-            self.topic_mut(change.topic_id).and_then(|topic| topic.partitions.get_mut(&change.index));
-        let Some(partition) = partition else { return };
-        partition.partition_epoch += 1;
-        if let LeaderChange::To(leader) = change.leader {
-            partition.leader = leader;
-            partition.leader_epoch = LeaderEpoch(partition.leader_epoch.0 + 1);
-        }
-        replace(&mut partition.isr, &change.isr);
-        replace(&mut partition.replicas, &change.replicas);
-        replace(&mut partition.removing_replicas, &change.removing_replicas);
-        replace(&mut partition.adding_replicas, &change.adding_replicas);
-        replace(&mut partition.leader_recovery_state, &change.leader_recovery_state);
-        replace(&mut partition.directories, &change.directories);
-        replace(&mut partition.eligible_leader_replicas, &change.eligible_leader_replicas);
-        replace(&mut partition.last_known_elr, &change.last_known_elr);
-    }
-
-    fn replay_config(&mut self, resource: &ConfigResource, name: &str, value: Option<&str>) {
-        let mut set = self.configs(resource).clone();
-        match value {
-            Some(value) => drop(set.insert(name.to_owned(), value.to_owned())),
-            None => drop(set.remove(name)),
-        }
-        if set.is_empty() {
-            self.configs.remove_mut(resource);
-        } else {
-            self.configs.insert_mut(resource.clone(), set);
-        }
-    }
-
-    /// The records that rebuild this image from nothing: the content of a snapshot.
-    pub fn records(&self) -> Vec<MetadataRecord> {
-        let mut records = Vec::new();
-        let features = self.features.iter();
-        records.extend(
-            features.map(|(name, level)| MetadataRecord::FeatureLevel { name: name.clone(), level: *level }),
-        );
-        records.extend(self.brokers.values().cloned().map(MetadataRecord::RegisterBroker));
-        for topic in self.topics() {
-            let topic_id = topic.topic_id;
-            records.push(MetadataRecord::Topic { name: topic.name.to_string(), topic_id });
-            records.extend(topic.partitions.iter().map(|(index, partition)| MetadataRecord::Partition {
-                topic_id,
-                index: *index,
-                partition: partition.clone(),
-            }));
-        }
-        for (resource, set) in self.configs.iter() {
-            records.extend(set.iter().map(|(name, value)| MetadataRecord::Config {
-                resource: resource.clone(),
-                name: name.clone(),
-                value: Some(value.clone()),
-            }));
-        }
-        if self.next_producer_id > 0 {
-            let (broker_id, broker_epoch) = (BrokerId(-1), -1);
-            let next_producer_id = self.next_producer_id;
-            records.push(MetadataRecord::ProducerIds { broker_id, broker_epoch, next_producer_id });
-        }
-        records
-    }
-}
-
-fn replace<T: Clone>(field: &mut T, change: &Option<T>) {
-    if let Some(new) = change {
-        *field = new.clone();
+        changed.map(|(resource, _)| resource).chain(emptied).cloned().chain(resized).collect()
     }
 }

@@ -1,14 +1,17 @@
-//! Where the replicas of new partitions go: leaders in turn over all brokers, replicas on distinct racks if possible.
+//! Where the replicas of new partitions go.
 //!
-//! The starting point comes from the topic's id, so that topics do not all start at the same broker and yet the same
-//! request gives the same answer. Kafka: `StripedReplicaPlacer`; the sentences are its own.
+//! Within a topic evenly: over racks first, then over brokers, and so that what a broker led is led by all the others
+//! when it dies. Among equals two are drawn, and the one that carries less in the whole cluster gets the replica: so
+//! many small topics spread as well as a large one, and a new, empty broker is not handed everything that is new. The
+//! topic's id decides the draw: the same request gives the same answer. Fenced brokers get replicas where the others
+//! are too few. Kafka: `StripedReplicaPlacer`, whose goals and sentences these are.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::BTreeMap;
 
 use logspine_protocol::types::{BrokerId, TopicId};
 use thiserror::Error;
 
-use super::image::MetadataImage;
+use super::image::{Broker, Load, MetadataImage, Partition};
 
 /// Why partitions cannot be placed.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -22,141 +25,119 @@ pub enum PlacementError {
     TooFewBrokers { wanted: i16, registered: usize },
 }
 
-/// Places the partitions `first .. first + count` of a topic.
-pub(super) fn place(
+/// A broker that may hold replicas, and what it carries.
+struct Seat<'a> {
+    broker: &'a Broker,
+    /// In the whole cluster.
+    load: Load,
+    /// Of this topic.
+    here: Load,
+}
+
+/// Places `count` more partitions of a topic that has those of `present`.
+pub(super) fn place<'a>(
     image: &MetadataImage,
     topic_id: TopicId,
-    first: i32,
+    present: impl ExactSizeIterator<Item = &'a Partition>,
     count: i32,
     replication_factor: i16,
 ) -> Result<Vec<Vec<BrokerId>>, PlacementError> {
-    let ring = ring(image);
-    if ring.is_empty() {
+    let brokers = image.brokers();
+    let seats: Vec<_> =
+        brokers.map(|broker| Seat { broker, load: image.load(broker.id), here: Load::default() }).collect();
+    if !seats.iter().any(|seat| seat.broker.is_active()) {
         return Err(PlacementError::NoBroker);
     }
     let wanted = usize::try_from(replication_factor).unwrap_or(0);
-    if wanted > ring.len() {
-        return Err(PlacementError::TooFewBrokers { wanted: replication_factor, registered: ring.len() });
+    if wanted > seats.len() {
+        return Err(PlacementError::TooFewBrokers { wanted: replication_factor, registered: seats.len() });
     }
-    let start = start(topic_id);
-    let position = |index: i32| start.wrapping_add(u64::from(index.unsigned_abs()));
-    Ok((first..first + count).map(|index| stripe(&ring, position(index), wanted)).collect())
+    let dice = Dice::new(topic_id, present.len());
+    let mut table = Table { seats, successors: BTreeMap::new(), dice };
+    present.for_each(|partition| table.note(&partition.replicas));
+    Ok((0..count).map(|_| table.seat(wanted)).collect())
 }
 
-/// A broker and its rack.
-type Seat = (BrokerId, Option<String>);
-
-/// The brokers that may hold replicas, neighbours on different racks where the racks allow it.
-fn ring(image: &MetadataImage) -> Vec<Seat> {
-    let mut racks: BTreeMap<Option<String>, VecDeque<Seat>> = BTreeMap::new();
-    for broker in image.brokers().filter(|broker| !broker.fenced) {
-        racks.entry(broker.rack.clone()).or_default().push_back((broker.id, broker.rack.clone()));
-    }
-    let mut ring = Vec::new();
-    while !racks.is_empty() {
-        ring.extend(racks.values_mut().filter_map(VecDeque::pop_front));
-        racks.retain(|_, seats| !seats.is_empty());
-    }
-    ring
+struct Table<'a> {
+    seats: Vec<Seat<'a>>,
+    /// How often the second replica stands behind the first.
+    successors: BTreeMap<(BrokerId, BrokerId), usize>,
+    dice: Dice,
 }
 
-/// One partition: the leader at `position`, the others behind it, first one per rack, then any.
-/// Every full turn shifts the followers by one, so that two brokers do not share all of their partitions.
-fn stripe(ring: &[Seat], position: u64, wanted: usize) -> Vec<BrokerId> {
-    let brokers = ring.len() as u64;
-    let at =
-        |offset: u64| &ring[usize::try_from((position + offset) % brokers).expect("below the ring's length")];
-    let turn = position / brokers;
-    let followers = || (0..brokers - 1).map(|step| at(1 + (step + turn) % (brokers - 1)));
-    let leader = at(0);
-    let mut chosen = vec![leader.0];
-    let mut racks = BTreeSet::from([&leader.1]);
-    if brokers == 1 {
-        return chosen;
+impl Table<'_> {
+    /// The replicas of one more partition.
+    fn seat(&mut self, wanted: usize) -> Vec<BrokerId> {
+        let mut chosen = Vec::with_capacity(wanted);
+        while chosen.len() < wanted {
+            chosen.push(self.choose(&chosen));
+        }
+        self.note(&chosen);
+        self.seats.iter_mut().for_each(|seat| seat.load.gain(seat.broker.id, &chosen));
+        chosen
     }
-    for seat in followers().filter(|seat| seat.1.is_some()) {
-        if chosen.len() < wanted && racks.insert(&seat.1) {
-            chosen.push(seat.0);
+
+    fn note(&mut self, replicas: &[BrokerId]) {
+        self.seats.iter_mut().for_each(|seat| seat.here.gain(seat.broker.id, replicas));
+        if let [first, second, ..] = replicas {
+            *self.successors.entry((*first, *second)).or_default() += 1;
         }
     }
-    for seat in followers() {
-        if chosen.len() < wanted && !chosen.contains(&seat.0) {
-            chosen.push(seat.0);
-        }
+
+    /// The next replica of a partition: the first leads and has to be there.
+    fn choose(&mut self, chosen: &[BrokerId]) -> BrokerId {
+        let racks = self.seats.iter().filter(|seat| chosen.contains(&seat.broker.id));
+        let racks: Vec<&String> = racks.filter_map(|seat| seat.broker.rack.as_ref()).collect();
+        let rank = |seat: &Seat<'_>| {
+            let shared = racks.iter().filter(|rack| Some(**rack) == seat.broker.rack.as_ref()).count();
+            let away = usize::from(!seat.broker.is_active());
+            match chosen {
+                [] => [away, seat.here.preferred, 0, 0],
+                [leader] => [shared, away, seat.here.replicas, self.successions(*leader, seat.broker.id)],
+                _ => [shared, away, seat.here.replicas, 0],
+            }
+        };
+        let free = || self.seats.iter().filter(|seat| !chosen.contains(&seat.broker.id));
+        let best = free().map(rank).min().expect("there are more brokers than replicas wanted");
+        let equals: Vec<&Seat<'_>> = free().filter(|seat| rank(seat) == best).collect();
+        let weight = |seat: &Seat<'_>| match chosen.is_empty() {
+            true => (seat.load.preferred, seat.load.replicas),
+            false => (seat.load.replicas, seat.load.preferred),
+        };
+        let (one, other) = self.dice.two_of(equals.len());
+        let lighter = if weight(equals[other]) < weight(equals[one]) { other } else { one };
+        equals[lighter].broker.id
     }
-    chosen
+
+    fn successions(&self, leader: BrokerId, broker: BrokerId) -> usize {
+        self.successors.get(&(leader, broker)).copied().unwrap_or(0)
+    }
 }
 
-fn start(topic_id: TopicId) -> u64 {
-    let mut word = [0; 8];
-    word.copy_from_slice(&topic_id.0[8..]);
-    // Small enough that no partition index can overflow it.
-    u64::from_be_bytes(word) >> 32
+/// Draws that are decided by the topic's id. SplitMix64.
+struct Dice(u64);
+
+impl Dice {
+    fn new(topic_id: TopicId, partitions: usize) -> Self {
+        let bits = u128::from_be_bytes(topic_id.0);
+        let (high, low) = ((bits >> 64) as u64, bits as u64);
+        Dice(high.wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ low ^ partitions as u64)
+    }
+
+    fn roll(&mut self, sides: usize) -> usize {
+        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+        usize::try_from((mixed ^ (mixed >> 31)) % sides as u64).expect("below a usize")
+    }
+
+    /// Two different positions below `count`, or the only one twice.
+    fn two_of(&mut self, count: usize) -> (usize, usize) {
+        let one = self.roll(count);
+        let step = if count > 1 { 1 + self.roll(count - 1) } else { 0 };
+        (one, (one + step) % count)
+    }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::super::image::Broker;
-    use super::super::record::MetadataRecord;
-    use super::*;
-
-    fn cluster(racks: &[Option<&str>]) -> MetadataImage {
-        let mut image = MetadataImage::default();
-        for (id, rack) in racks.iter().enumerate() {
-            image.replay(&MetadataRecord::RegisterBroker(Broker {
-                id: BrokerId(id as i32),
-                epoch: id as i64,
-                incarnation_id: TopicId::ZERO,
-                endpoints: vec![],
-                rack: rack.map(str::to_owned),
-                fenced: false,
-                log_dirs: vec![],
-            }));
-        }
-        image
-    }
-
-    #[test]
-    fn replicas_are_distinct_and_leaders_are_spread_evenly() {
-        let image = cluster(&[None; 5]);
-        let placed = place(&image, TopicId([7; 16]), 0, 50, 3).unwrap();
-        let mut leads = BTreeMap::new();
-        for replicas in &placed {
-            assert_eq!(replicas.iter().collect::<BTreeSet<_>>().len(), 3, "{replicas:?}");
-            *leads.entry(replicas[0]).or_insert(0) += 1;
-        }
-        assert!(leads.values().all(|count| *count == 10), "{leads:?}");
-        let partners: BTreeSet<_> = placed.iter().filter(|r| r[0] == BrokerId(0)).map(|r| r[1]).collect();
-        assert!(partners.len() > 1, "broker 0 shares all of its partitions with one broker");
-    }
-
-    #[test]
-    fn each_replica_is_on_another_rack_while_racks_last() {
-        let image = cluster(&[Some("a"), Some("a"), Some("a"), Some("b"), Some("c")]);
-        for replicas in place(&image, TopicId([9; 16]), 0, 30, 3).unwrap() {
-            let racks: BTreeSet<_> =
-                replicas.iter().map(|id| image.broker(*id).unwrap().rack.clone()).collect();
-            assert_eq!(racks.len(), 3, "{replicas:?}");
-        }
-    }
-
-    #[test]
-    fn what_cannot_be_placed_is_refused_in_kafkas_words() {
-        let refusal = |image: &MetadataImage| place(image, TopicId::ZERO, 0, 1, 3).unwrap_err().to_string();
-        assert_eq!(refusal(&cluster(&[])), "All brokers are currently fenced.");
-        assert_eq!(
-            refusal(&cluster(&[None])),
-            "The target replication factor of 3 cannot be reached because only 1 broker(s) are registered."
-        );
-    }
-
-    #[test]
-    fn later_partitions_continue_where_the_first_ones_ended() {
-        let image = cluster(&[None; 4]);
-        let id = TopicId([3; 16]);
-        let at_once = place(&image, id, 0, 10, 2).unwrap();
-        let mut in_two = place(&image, id, 0, 6, 2).unwrap();
-        in_two.extend(place(&image, id, 6, 4, 2).unwrap());
-        assert_eq!(at_once, in_two);
-    }
-}
+mod tests;

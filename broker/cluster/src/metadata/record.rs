@@ -32,6 +32,50 @@ pub struct PartitionChange {
     pub last_known_elr: Option<Vec<BrokerId>>,
 }
 
+impl PartitionChange {
+    /// What turns one state of a partition into another, if they differ. Epochs are no states: `after` bears a higher
+    /// leader epoch where one must begin although the leader stays.
+    pub(super) fn between(
+        (topic_id, index): (TopicId, PartitionIndex),
+        before: &Partition,
+        after: &Partition,
+    ) -> Option<Self> {
+        fn changed<T: Clone + PartialEq>(before: &T, after: &T) -> Option<T> {
+            (before != after).then(|| after.clone())
+        }
+        let is_new_reign = (before.leader, before.leader_epoch) != (after.leader, after.leader_epoch);
+        let unchanged = Self { topic_id, index, ..Self::default() };
+        let change = Self {
+            leader: if is_new_reign { LeaderChange::To(after.leader) } else { LeaderChange::Unchanged },
+            isr: changed(&before.isr, &after.isr),
+            replicas: changed(&before.replicas, &after.replicas),
+            removing_replicas: changed(&before.removing_replicas, &after.removing_replicas),
+            adding_replicas: changed(&before.adding_replicas, &after.adding_replicas),
+            leader_recovery_state: changed(&before.leader_recovery_state, &after.leader_recovery_state),
+            directories: changed(&before.directories, &after.directories),
+            eligible_leader_replicas: changed(
+                &before.eligible_leader_replicas,
+                &after.eligible_leader_replicas,
+            ),
+            last_known_elr: changed(&before.last_known_elr, &after.last_known_elr),
+            ..unchanged.clone()
+        };
+        (change != unchanged).then_some(change)
+    }
+}
+
+/// A change of a registered broker. Without effect on any other life of it than the one with this epoch.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct BrokerRegistrationChange {
+    pub broker_id: BrokerId,
+    pub broker_epoch: i64,
+    pub fenced: Option<bool>,
+    /// Entered; only the next registration leaves it.
+    pub in_controlled_shutdown: bool,
+    /// Empty where they did not change.
+    pub log_dirs: Vec<TopicId>,
+}
+
 /// One record of the metadata log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MetadataRecord {
@@ -42,6 +86,11 @@ pub enum MetadataRecord {
         level: i16,
     },
     RegisterBroker(Broker),
+    BrokerRegistrationChange(BrokerRegistrationChange),
+    UnregisterBroker {
+        broker_id: BrokerId,
+        broker_epoch: i64,
+    },
     Topic {
         name: String,
         topic_id: TopicId,

@@ -1,5 +1,7 @@
 //! Each test is one promise of the metadata decisions. `Controller` drives the machine as the broker does.
 
+mod conversations;
+
 use logspine_protocol::types::{BrokerId, LeaderEpoch, PartitionIndex, ProducerId, TopicId};
 
 use super::*;
@@ -8,6 +10,7 @@ use crate::machine::{Effect, Machine};
 /// A controller whose log commits at once.
 struct Controller {
     machine: MetadataMachine,
+    now_ms: i64,
     ids: u8,
 }
 
@@ -18,7 +21,7 @@ impl Controller {
 
     fn configured(brokers: i32, file: &[(&str, &str)]) -> Self {
         let file = file.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-        let mut controller = Self { machine: MetadataMachine::new(Settings { file }), ids: 0 };
+        let mut controller = Self { machine: MetadataMachine::new(Settings { file }), now_ms: 0, ids: 0 };
         for id in 0..brokers {
             controller.register(id, 1).unwrap();
         }
@@ -26,7 +29,7 @@ impl Controller {
     }
 
     fn ask(&mut self, request: Request) -> Result<Outcome, RequestError> {
-        let mut effects = self.machine.step(0, Input { token: 7, request });
+        let mut effects = self.machine.step(self.now_ms, Input { token: 7, request });
         assert_eq!(effects.len(), 1);
         let mut replies = match effects.remove(0) {
             Effect::Reply(reply) => vec![reply],
@@ -42,14 +45,20 @@ impl Controller {
         reply.result
     }
 
+    /// Registers a process that is ready at once.
     fn register(&mut self, id: i32, incarnation: u8) -> Result<Outcome, RequestError> {
-        self.ask(Request::RegisterBroker(RegisterBroker {
-            broker_id: BrokerId(id),
+        let broker_id = BrokerId(id);
+        let registered = self.ask(Request::RegisterBroker(RegisterBroker {
+            broker_id,
             incarnation_id: TopicId([incarnation; 16]),
-            endpoints: vec![],
-            rack: None,
-            log_dirs: vec![],
-        }))
+            previous_broker_epoch: -1,
+            features: supported_features(),
+            ..RegisterBroker::default()
+        }))?;
+        let Outcome::BrokerRegistered { epoch: broker_epoch } = registered else { panic!("{registered:?}") };
+        let (wants_fence, wants_shutdown) = (false, false);
+        self.ask(Request::BrokerHeartbeat { broker_id, broker_epoch, wants_fence, wants_shutdown })?;
+        Ok(registered)
     }
 
     fn topic(&mut self, name: &str) -> NewTopic {
@@ -383,7 +392,7 @@ fn blocks_of_producer_ids_never_overlap() {
     assert_eq!(allocate(0, 1), block(0));
     assert_eq!(allocate(1, 2), block(1000));
     assert_eq!(allocate(0, 9), Err(RequestErrorCode::StaleBrokerEpoch));
-    assert_eq!(allocate(5, 1), Err(RequestErrorCode::BrokerIdNotRegistered));
+    assert_eq!(allocate(5, 1), Err(RequestErrorCode::StaleBrokerEpoch));
 }
 
 #[test]

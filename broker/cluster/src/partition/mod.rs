@@ -1,22 +1,30 @@
-//! The decision about one partition on its leader: follower positions, in-sync set, high watermark.
+//! The decision about one partition: follower positions, in-sync set, high watermark, and where two logs part.
 //!
-//! Pure: positions in, effects out. `replica::partition` feeds it and carries out what it answers.
+//! Pure: positions in, effects out. `replica::Partition` feeds it and carries out what it answers.
 //! Invariants: the high watermark never falls within one leader epoch and never passes the durable end of any
 //! member of the in-sync set, proposed members included; a follower counts only from a fetch that bore the
-//! current leader epoch; nobody joins the in-sync set below the watermark or below the start of this epoch;
-//! with fewer than `min_insync_replicas` members the watermark stands still (KIP-966).
+//! current leader epoch and did not come from an earlier life of its broker; nobody joins the in-sync set below the
+//! watermark or below the start of this epoch; with fewer than `min_insync_replicas` members the watermark stands
+//! still (KIP-966).
 //! "Durable end" is what the decision counts: with a large `flush.messages` the driver reports the log end.
-//! Kafka: `kafka.cluster.Partition`, KIP-101, KIP-279, KIP-966.
+//! What a leader knows is in `reign`, the arithmetic in `watermark`, truncation in `divergence`. The conversations in
+//! `testdata/partition_*.txt` tell how it all goes. Kafka: `kafka.cluster.Partition`, KIP-101, 279, 320, 966.
 
+mod divergence;
+mod reign;
 mod watermark;
 
 #[cfg(test)]
 mod scenario;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::cmp::Ordering;
 
 use logspine_protocol::types::{BrokerId, LeaderEpoch, Offset};
 use thiserror::Error;
+
+pub use divergence::{EpochEnd, end_on_leader, parting, truncation_point};
+pub use reign::InSyncFollower;
+use reign::{Follower, Reign};
 
 /// What leads to a new reign: the metadata's word, joined with what the local log knows.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,10 +49,25 @@ pub struct Leadership {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FollowerFetch {
     pub broker: BrokerId,
+    /// Which life of the broker asks: the epoch of its registration.
+    pub broker_epoch: i64,
     /// -1 when the follower did not say.
     pub leader_epoch: LeaderEpoch,
     /// Everything below is durable on the follower.
     pub fetch_offset: Offset,
+    pub log_start: Offset,
+    /// The broker is registered, not fenced, and not about to stop: it may join the in-sync set.
+    pub may_join: bool,
+}
+
+/// An in-sync set that the controller is asked to commit.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct IsrProposal {
+    /// Each member with the epoch under which it last fetched, -1 for the leader and for those that have not: a
+    /// broker that was registered anew since is not the one that caught up.
+    pub isr: Vec<(BrokerId, i64)>,
+    pub leader_epoch: LeaderEpoch,
+    pub partition_epoch: i32,
 }
 
 /// What the partition must carry out, in order.
@@ -52,8 +75,8 @@ pub struct FollowerFetch {
 pub enum Effect {
     /// The watermark moved: publish it, wake who waits below it.
     AdvanceHighWatermark(Offset),
-    /// Ask the controller for this in-sync set; it holds when `isr_committed` says so.
-    ProposeIsr { isr: Vec<BrokerId>, leader_epoch: LeaderEpoch, partition_epoch: i32 },
+    /// Ask the controller for this in-sync set. What becomes of it comes with the metadata, under a new partition epoch.
+    ProposeIsr(IsrProposal),
 }
 
 /// Why a follower's fetch does not count.
@@ -65,40 +88,10 @@ pub enum Reject {
     UnknownLeaderEpoch { given: LeaderEpoch, current: LeaderEpoch },
     #[error("broker {broker} is not a replica of this partition")]
     NotAReplica { broker: BrokerId },
+    #[error("broker {broker} has fetched under epoch {current} since, not {given}")]
+    StaleBrokerEpoch { broker: BrokerId, given: i64, current: i64 },
     #[error("this broker does not lead the partition (epoch {current})")]
     NotLeader { current: LeaderEpoch },
-}
-
-/// What the leader knows of one other replica.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Follower {
-    /// `None` until it has fetched in this leader epoch.
-    durable_end: Option<Offset>,
-    /// When it last held everything that the leader held.
-    caught_up_ms: i64,
-    /// The leader's log end when the follower last fetched, and when that was.
-    end_at_fetch: Offset,
-    fetched_ms: i64,
-}
-
-/// A proposal the controller has not answered.
-#[derive(Debug, Clone, PartialEq, Eq)]
-struct Proposal {
-    isr: BTreeSet<BrokerId>,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-struct Reign {
-    partition_epoch: i32,
-    /// Log end when the epoch began: records below it are of older leaders.
-    epoch_start: Offset,
-    log_end: Offset,
-    durable_end: Offset,
-    followers: BTreeMap<BrokerId, Follower>,
-    isr: BTreeSet<BrokerId>,
-    proposal: Option<Proposal>,
-    min_insync_replicas: usize,
-    lag_time_max_ms: i64,
 }
 
 /// One replica's view of its partition: leading (a `Reign`) or following.
@@ -118,118 +111,103 @@ impl PartitionState {
 
     /// The metadata made this replica the leader. An epoch that is not newer changes nothing but the sets.
     pub fn become_leader(&mut self, now_ms: i64, word: Leadership) -> Vec<Effect> {
-        if self.reign.is_some() && word.leader_epoch == self.leader_epoch {
-            return self.isr_committed(&word.isr, word.partition_epoch);
+        if let Some(reign) = &mut self.reign
+            && word.leader_epoch == self.leader_epoch
+        {
+            reign.take_word(self.local, now_ms, &word);
+            return self.advance();
         }
         assert!(word.leader_epoch >= self.leader_epoch, "leader epoch went back to {}", word.leader_epoch);
-        let follower = Follower {
-            durable_end: None,
-            caught_up_ms: now_ms,
-            end_at_fetch: word.log_end,
-            fetched_ms: now_ms,
-        };
-        let others = word.replicas.iter().filter(|id| **id != self.local);
         self.leader_epoch = word.leader_epoch;
         self.high_watermark = self.high_watermark.max(word.high_watermark).min(word.durable_end);
-        self.reign = Some(Reign {
-            partition_epoch: word.partition_epoch,
-            epoch_start: word.log_end,
-            log_end: word.log_end,
-            durable_end: word.durable_end,
-            followers: others.map(|id| (*id, follower)).collect(),
-            isr: word.isr.into_iter().collect(),
-            proposal: None,
-            min_insync_replicas: word.min_insync_replicas,
-            lag_time_max_ms: word.lag_time_max_ms,
-        });
+        self.reign = Some(Reign::new(self.local, now_ms, &word));
         self.advance()
     }
 
-    /// The metadata made another replica the leader, in this epoch.
+    /// The metadata made another replica the leader, or none, in this epoch.
     pub fn become_follower(&mut self, leader_epoch: LeaderEpoch) {
         assert!(leader_epoch >= self.leader_epoch, "leader epoch went back to {leader_epoch}");
         self.leader_epoch = leader_epoch;
         self.reign = None;
     }
 
-    /// A follower learns the watermark from its leader, and never more than its own log holds.
-    pub fn learn_high_watermark(&mut self, leader_high_watermark: Offset, log_end: Offset) -> Vec<Effect> {
+    /// A follower learns the watermark from its leader, and never more than its own disk holds.
+    pub fn learn_high_watermark(
+        &mut self,
+        leader_high_watermark: Offset,
+        durable_end: Offset,
+    ) -> Vec<Effect> {
         if self.reign.is_some() {
             return Vec::new();
         }
-        self.raise(leader_high_watermark.min(log_end))
+        self.raise(leader_high_watermark.min(durable_end))
     }
 
-    /// The log was cut to `end` (divergence after a change of leader).
-    pub fn truncated(&mut self, end: Offset) {
+    /// The log was cut, or begun anew, and spans this now: what lies below it was committed and is gone.
+    pub fn truncated(&mut self, log_start: Offset, log_end: Offset) {
         assert!(self.reign.is_none(), "a leader never truncates");
-        self.high_watermark = self.high_watermark.min(end);
+        self.high_watermark = self.high_watermark.clamp(log_start, log_end);
     }
 
     /// The leader appended up to `log_end`.
     pub fn appended(&mut self, log_end: Offset) {
         if let Some(reign) = &mut self.reign {
-            assert!(log_end >= reign.log_end, "the log end went back to {log_end}");
-            reign.log_end = log_end;
+            reign.appended(log_end);
         }
     }
 
     /// Everything below `durable_end` is safe here, by the partition's `flush.messages`.
     pub fn durable(&mut self, durable_end: Offset) -> Vec<Effect> {
         let Some(reign) = &mut self.reign else { return Vec::new() };
-        reign.durable_end = reign.durable_end.max(durable_end);
+        reign.durable(durable_end);
         self.advance()
     }
 
     /// A follower fetched. Its position counts only when it knows the epoch that it follows.
     pub fn follower_fetch(&mut self, now_ms: i64, fetch: FollowerFetch) -> Result<Vec<Effect>, Reject> {
-        let current = self.leader_epoch;
-        let Some(reign) = &mut self.reign else { return Err(Reject::NotLeader { current }) };
-        if fetch.leader_epoch < current {
-            return Err(Reject::FencedLeaderEpoch { given: fetch.leader_epoch, current });
+        self.check_leader_epoch(fetch.leader_epoch)?;
+        if let Some(reign) = &mut self.reign {
+            reign.note_fetch(now_ms, &fetch)?;
         }
-        if fetch.leader_epoch > current {
-            return Err(Reject::UnknownLeaderEpoch { given: fetch.leader_epoch, current });
-        }
-        let log_end = reign.log_end;
-        let Some(follower) = reign.followers.get_mut(&fetch.broker) else {
-            return Err(Reject::NotAReplica { broker: fetch.broker });
-        };
-        follower.note_fetch(now_ms, fetch.fetch_offset, log_end);
         let mut effects = self.advance();
-        effects.extend(self.propose_expansion(fetch.broker));
+        effects.extend(self.propose(|_| false));
         Ok(effects)
     }
 
-    /// Time passed: who has lagged for too long is proposed to leave the in-sync set.
-    pub fn tick(&mut self, now_ms: i64) -> Option<Effect> {
-        let reign = self.reign.as_ref()?;
-        if reign.proposal.is_some() {
-            return None;
+    /// Whether a follower that believes in this leader epoch may fetch here.
+    pub fn check_leader_epoch(&self, given: LeaderEpoch) -> Result<(), Reject> {
+        let current = self.leader_epoch;
+        match given.cmp(&current) {
+            _ if self.reign.is_none() => Err(Reject::NotLeader { current }),
+            Ordering::Less => Err(Reject::FencedLeaderEpoch { given, current }),
+            Ordering::Greater => Err(Reject::UnknownLeaderEpoch { given, current }),
+            Ordering::Equal => Ok(()),
         }
-        let lagging = |id: &BrokerId| reign.followers.get(id).is_some_and(|f| reign.lags(f, now_ms));
-        let kept: BTreeSet<BrokerId> = reign.isr.iter().copied().filter(|id| !lagging(id)).collect();
-        (kept.len() < reign.isr.len()).then(|| self.propose(kept)).flatten()
     }
 
-    /// The controller's word on the in-sync set, asked for or not. A stale word is ignored.
-    pub fn isr_committed(&mut self, isr: &[BrokerId], partition_epoch: i32) -> Vec<Effect> {
+    /// Time passed, a proposal was answered, or brokers were fenced or unfenced: who has lagged for too long is proposed to
+    /// leave the in-sync set, and who waited for its turn, or to be let in, to join it.
+    pub fn tick(&mut self, now_ms: i64, may_join: impl Fn(BrokerId) -> bool) -> Vec<Effect> {
         let Some(reign) = &mut self.reign else { return Vec::new() };
-        if partition_epoch < reign.partition_epoch {
-            return Vec::new();
-        }
-        reign.partition_epoch = partition_epoch;
-        reign.isr = isr.iter().copied().collect();
-        reign.proposal = None;
-        self.advance()
+        reign.look(now_ms, may_join);
+        let lag_time_max_ms = reign.lag_time_max_ms;
+        let mut effects = self.advance();
+        effects.extend(self.propose(|follower| follower.lags(now_ms, lag_time_max_ms)));
+        effects
     }
 
-    /// The controller did not take the proposal: the committed set stands, and another may be proposed.
-    pub fn isr_refused(&mut self) -> Vec<Effect> {
+    /// A mistake that tests plant: both sets may rule as long as the proposal's fate is open.
+    #[cfg(feature = "planted")]
+    pub fn forget_proposal(&mut self) {
         if let Some(reign) = &mut self.reign {
-            reign.proposal = None;
+            reign.proposed = None;
         }
-        self.advance()
+    }
+
+    /// Whether a proposal is on its way and its fate open: no newer word of the metadata has come.
+    pub fn awaits(&self, proposal: &IsrProposal) -> bool {
+        proposal.leader_epoch == self.leader_epoch
+            && self.reign.as_ref().is_some_and(|reign| reign.awaits(proposal.partition_epoch))
     }
 
     /// `min.insync.replicas` of the topic changed.
@@ -254,13 +232,24 @@ impl PartitionState {
 
     /// The committed in-sync set; empty on a follower, which does not know it.
     pub fn isr(&self) -> Vec<BrokerId> {
-        self.reign.as_ref().map(|r| r.isr.iter().copied().collect()).unwrap_or_default()
+        self.reign.as_ref().map(Reign::isr).unwrap_or_default()
     }
 
-    /// Whether acks=all must be refused with NOT_ENOUGH_REPLICAS. Kafka compares the raw setting here, so a
-    /// lone replica with `min.insync.replicas=2` refuses.
+    /// Members that hold `offset` and everything behind it up to the watermark, so that consumers may read there.
+    pub fn in_sync_followers(&self, offset: Offset) -> Vec<InSyncFollower> {
+        self.reign.as_ref().map(|reign| reign.in_sync_followers(offset)).unwrap_or_default()
+    }
+
+    /// Whether the leader knows all that was committed before its reign: its own watermark may be behind the true one
+    /// until the in-sync set has fetched.
+    pub fn knows_committed(&self) -> bool {
+        self.reign.as_ref().is_some_and(|reign| self.high_watermark >= reign.epoch_start)
+    }
+
+    /// Whether acks=all must be refused with NOT_ENOUGH_REPLICAS. As in Kafka since 3.7 no more replicas are asked for than
+    /// there are: a lone one with `min.insync.replicas=2` goes on when the cluster around it has grown.
     pub fn is_under_min_isr(&self) -> bool {
-        self.reign.as_ref().is_some_and(|r| r.isr.len() < r.min_insync_replicas)
+        self.reign.as_ref().is_some_and(Reign::is_under_min_isr)
     }
 
     fn advance(&mut self) -> Vec<Effect> {
@@ -278,25 +267,9 @@ impl PartitionState {
         vec![Effect::AdvanceHighWatermark(reached)]
     }
 
-    fn propose_expansion(&mut self, broker: BrokerId) -> Option<Effect> {
-        let reign = self.reign.as_ref()?;
-        if reign.proposal.is_some() || reign.isr.contains(&broker) {
-            return None;
-        }
-        let reached = reign.followers.get(&broker)?.durable_end?;
-        if reached < self.high_watermark || reached < reign.epoch_start {
-            return None;
-        }
-        let mut wider = reign.isr.clone();
-        wider.insert(broker);
-        self.propose(wider)
-    }
-
-    fn propose(&mut self, isr: BTreeSet<BrokerId>) -> Option<Effect> {
-        let leader_epoch = self.leader_epoch;
+    fn propose(&mut self, lags: impl Fn(&Follower) -> bool) -> Option<Effect> {
         let reign = self.reign.as_mut()?;
-        reign.proposal = Some(Proposal { isr: isr.clone() });
-        let isr = isr.into_iter().collect();
-        Some(Effect::ProposeIsr { isr, leader_epoch, partition_epoch: reign.partition_epoch })
+        let isr = reign.wanted_isr(self.high_watermark, lags)?;
+        Some(Effect::ProposeIsr(reign.propose(self.leader_epoch, isr)))
     }
 }

@@ -1,7 +1,7 @@
 //! Runs the conversations of `testdata/partition_*.txt`: a command, `----`, and what the decision answered.
 //!
-//! Commands: `leader`, `follower`, `append`, `durable`, `fetch`, `tick`, `isr`, `refused`, `learn`, `truncate`,
-//! `min-isr`; arguments are `key=value`. After each command the watermark is printed. Rewrite the expected parts
+//! Commands: `leader`, `follower`, `append`, `durable`, `fetch`, `tick`, `isr` (the metadata's word on the in-sync
+//! set), `learn`, `truncate`, `min-isr`; arguments are `key=value`. After each command the watermark is printed. Rewrite the expected parts
 //! with `LOGSPINE_REWRITE=1 cargo test -p logspine-cluster scenario`, then read the diff.
 
 use std::collections::BTreeMap;
@@ -32,8 +32,12 @@ impl<'a> Arguments<'a> {
 fn show(effects: Vec<Effect>) -> String {
     let line = |effect: Effect| match effect {
         Effect::AdvanceHighWatermark(offset) => format!("advance high watermark to {offset}\n"),
-        Effect::ProposeIsr { isr, leader_epoch, partition_epoch } => {
-            let isr: Vec<_> = isr.iter().map(ToString::to_string).collect();
+        Effect::ProposeIsr(IsrProposal { isr, leader_epoch, partition_epoch }) => {
+            let member = |(id, epoch): &(BrokerId, i64)| match epoch {
+                -1 => id.to_string(),
+                _ => format!("{id}@{epoch}"),
+            };
+            let isr: Vec<_> = isr.iter().map(member).collect();
             format!(
                 "propose isr {} (leader epoch {leader_epoch}, partition epoch {partition_epoch})\n",
                 isr.join(",")
@@ -58,13 +62,14 @@ fn leadership(args: &Arguments<'_>) -> Leadership {
     }
 }
 
-fn run(state: &mut PartitionState, command: &str) -> String {
+/// The metadata's last word about the leader is kept: `isr` changes a part of it.
+fn run((state, word): &mut (PartitionState, Option<Leadership>), command: &str) -> String {
     let mut words = command.split_whitespace();
     let verb = words.next().unwrap();
     let args = Arguments(words.map(|word| word.split_once('=').expect("key=value")).collect());
     let now_ms = args.number_or("now", 0);
     let said = match verb {
-        "leader" => show(state.become_leader(now_ms, leadership(&args))),
+        "leader" => show(state.become_leader(now_ms, word.insert(leadership(&args)).clone())),
         "follower" => {
             state.become_follower(LeaderEpoch(args.number("epoch") as i32));
             String::new()
@@ -77,17 +82,27 @@ fn run(state: &mut PartitionState, command: &str) -> String {
         "fetch" => {
             let fetch = FollowerFetch {
                 broker: BrokerId(args.number("from") as i32),
+                broker_epoch: args.number_or("life", 7),
                 leader_epoch: LeaderEpoch(args.number("epoch") as i32),
                 fetch_offset: Offset(args.number("offset")),
+                log_start: Offset(0),
+                may_join: args.number_or("may-join", 1) == 1,
             };
             state.follower_fetch(now_ms, fetch).map_or_else(|reject| format!("rejected: {reject}\n"), show)
         }
-        "tick" => show(state.tick(now_ms).into_iter().collect()),
-        "isr" => show(state.isr_committed(&args.brokers("set"), args.number("partition-epoch") as i32)),
-        "refused" => show(state.isr_refused()),
+        "tick" => {
+            let fenced = if args.0.contains_key("fenced") { args.brokers("fenced") } else { Vec::new() };
+            show(state.tick(now_ms, |id| !fenced.contains(&id)))
+        }
+        "isr" => {
+            let word = word.as_mut().expect("a leader");
+            word.isr = args.brokers("set");
+            word.partition_epoch = args.number("partition-epoch") as i32;
+            show(state.become_leader(now_ms, word.clone()))
+        }
         "learn" => show(state.learn_high_watermark(Offset(args.number("hw")), Offset(args.number("end")))),
         "truncate" => {
-            state.truncated(Offset(args.number("end")));
+            state.truncated(Offset(args.number_or("start", 0)), Offset(args.number("end")));
             String::new()
         }
         "min-isr" => show(state.update_min_insync_replicas(args.number("count") as usize)),
@@ -99,7 +114,7 @@ fn run(state: &mut PartitionState, command: &str) -> String {
 
 /// One file: blocks of comments, a command line, `----`, the answer, an empty line.
 fn replay(text: &str) -> String {
-    let mut state = PartitionState::new(BrokerId(1), Offset(0));
+    let mut state = (PartitionState::new(BrokerId(1), Offset(0)), None);
     let mut out = String::new();
     for block in text.split("\n\n").map(str::trim).filter(|block| !block.is_empty()) {
         let told = block.split("\n----").next().unwrap_or(block);

@@ -1,41 +1,51 @@
-//! The library's view of the log: every entry since the last snapshot, in memory.
+//! The library's view of the log: the entries that the disk holds, in memory.
 //!
 //! It is fed only from what the driver restored and from `Ready` values that the driver is told to persist, so
 //! it never holds an entry that the disk was not asked to hold. Metadata is small (one entry per admin action),
-//! and each snapshot shortens it.
+//! and each snapshot shortens it. Who needs an older entry gets the driver's state as it is then, at `applied`.
 
 use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
 use raft::{GetEntriesContext, RaftState, Storage, StorageError};
 
 use super::convert;
-use super::types::{NodeId, SnapshotMark};
+use super::types::SnapshotMark;
 
 pub(super) struct MemoryLog {
     hard_state: HardState,
     conf_state: ConfState,
-    voters: Vec<NodeId>,
-    snapshot: SnapshotMark,
-    /// `entries[i].index == snapshot.index + 1 + i`.
+    /// The entry before the first.
+    base: SnapshotMark,
+    /// `entries[i].index == base.index + 1 + i`.
     entries: Vec<Entry>,
+    /// Where the driver's state stands.
+    applied: SnapshotMark,
 }
 
 impl MemoryLog {
+    /// The entries may begin before the snapshot, and then say less than a whole log: the first tells only its term.
     pub(super) fn new(
         hard_state: HardState,
-        voters: Vec<NodeId>,
+        conf_state: ConfState,
         snapshot: SnapshotMark,
-        entries: Vec<Entry>,
+        mut entries: Vec<Entry>,
     ) -> Self {
-        let conf_state = convert::conf_state(&voters);
-        Self { hard_state, conf_state, voters, snapshot, entries }
+        let base = match entries.first() {
+            Some(first) if first.index == 1 => SnapshotMark::default(),
+            Some(first) if first.index <= snapshot.index => {
+                let first = entries.remove(0);
+                SnapshotMark { index: first.index, term: first.term }
+            }
+            _ => snapshot,
+        };
+        Self { hard_state, conf_state, base, entries, applied: snapshot }
     }
 
     pub(super) fn first(&self) -> u64 {
-        self.snapshot.index + 1
+        self.base.index + 1
     }
 
     pub(super) fn last(&self) -> u64 {
-        self.snapshot.index + self.entries.len() as u64
+        self.base.index + self.entries.len() as u64
     }
 
     /// Appends `entries`, first dropping what they overwrite; says from which index on it dropped.
@@ -55,18 +65,28 @@ impl MemoryLog {
 
     /// A leader's snapshot replaces everything.
     pub(super) fn install(&mut self, mark: SnapshotMark) {
-        self.snapshot = mark;
+        (self.base, self.applied) = (mark, mark);
         self.entries.clear();
+    }
+
+    /// The driver was given everything up to `index` to apply.
+    pub(super) fn apply_to(&mut self, index: u64) {
+        self.applied = self.mark(index);
     }
 
     /// A snapshot up to `index` was written here: the entries it covers are no longer needed.
     pub(super) fn compact(&mut self, index: u64) {
-        if index <= self.snapshot.index {
-            return;
+        if index > self.base.index {
+            let base = self.mark(index);
+            self.entries.drain(..=self.position(index));
+            self.base = base;
         }
-        let term = self.entries[self.position(index)].term;
-        self.entries.drain(..=self.position(index));
-        self.snapshot = SnapshotMark { index, term };
+    }
+
+    fn mark(&self, index: u64) -> SnapshotMark {
+        let term =
+            if index == self.base.index { self.base.term } else { self.entries[self.position(index)].term };
+        SnapshotMark { index, term }
     }
 
     /// Where `index` stands in `entries`. The caller made sure that it is not covered by the snapshot.
@@ -103,8 +123,8 @@ impl Storage for MemoryLog {
     }
 
     fn term(&self, index: u64) -> raft::Result<u64> {
-        if index == self.snapshot.index {
-            return Ok(self.snapshot.term);
+        if index == self.base.index {
+            return Ok(self.base.term);
         }
         if index < self.first() {
             return Err(StorageError::Compacted.into());
@@ -121,9 +141,10 @@ impl Storage for MemoryLog {
     }
 
     fn snapshot(&self, request_index: u64, _to: u64) -> raft::Result<Snapshot> {
-        if self.snapshot.index == 0 || self.snapshot.index < request_index {
+        if self.applied.index == 0 || self.applied.index < request_index {
             return Err(StorageError::SnapshotTemporarilyUnavailable.into());
         }
-        Ok(convert::to_raft_snapshot(&self.snapshot, &self.voters))
+        // Who takes part is said where the snapshot leaves (`convert`).
+        Ok(convert::to_raft_snapshot(self.applied, ConfState::default()))
     }
 }

@@ -4,6 +4,7 @@
 
 pub mod add_offsets_to_txn;
 pub mod add_partitions_to_txn;
+pub mod add_raft_voter;
 pub mod alter_client_quotas;
 pub mod alter_configs;
 pub mod alter_partition_reassignments;
@@ -48,10 +49,13 @@ pub mod offset_delete;
 pub mod offset_fetch;
 pub mod offset_for_leader_epoch;
 pub mod produce;
+pub mod remove_raft_voter;
 pub mod sasl_authenticate;
 pub mod sasl_handshake;
 pub mod sync_group;
 pub mod txn_offset_commit;
+pub mod unregister_broker;
+pub mod update_features;
 pub mod write_txn_markers;
 
 /// Calls the macro `$each` once with all requests (`module::Type`), then all responses, of this crate.
@@ -105,13 +109,17 @@ macro_rules! for_each_message {
                 describe_user_scram_credentials::DescribeUserScramCredentialsRequest
                 alter_user_scram_credentials::AlterUserScramCredentialsRequest
                 describe_quorum::DescribeQuorumRequest
+                update_features::UpdateFeaturesRequest
                 describe_cluster::DescribeClusterRequest
                 describe_producers::DescribeProducersRequest
                 describe_transactions::DescribeTransactionsRequest
                 list_transactions::ListTransactionsRequest
                 consumer_group_heartbeat::ConsumerGroupHeartbeatRequest
                 consumer_group_describe::ConsumerGroupDescribeRequest
+                unregister_broker::UnregisterBrokerRequest
                 describe_topic_partitions::DescribeTopicPartitionsRequest
+                add_raft_voter::AddRaftVoterRequest
+                remove_raft_voter::RemoveRaftVoterRequest
             }
             responses {
                 produce::ProduceResponse
@@ -158,13 +166,17 @@ macro_rules! for_each_message {
                 describe_user_scram_credentials::DescribeUserScramCredentialsResponse
                 alter_user_scram_credentials::AlterUserScramCredentialsResponse
                 describe_quorum::DescribeQuorumResponse
+                update_features::UpdateFeaturesResponse
                 describe_cluster::DescribeClusterResponse
                 describe_producers::DescribeProducersResponse
                 describe_transactions::DescribeTransactionsResponse
                 list_transactions::ListTransactionsResponse
                 consumer_group_heartbeat::ConsumerGroupHeartbeatResponse
                 consumer_group_describe::ConsumerGroupDescribeResponse
+                unregister_broker::UnregisterBrokerResponse
                 describe_topic_partitions::DescribeTopicPartitionsResponse
+                add_raft_voter::AddRaftVoterResponse
+                remove_raft_voter::RemoveRaftVoterResponse
             }
         }
     };

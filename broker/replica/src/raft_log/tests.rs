@@ -5,13 +5,13 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
 
-use logspine_cluster::quorum::{Entry, QuorumConfig};
+use logspine_cluster::quorum::{Entry, Member, Payload, QuorumConfig};
 use logspine_protocol::batch::{BatchBuilder, iter_batches};
 use logspine_protocol::compression::Codec;
-use logspine_protocol::types::Offset;
+use logspine_protocol::types::{Offset, TopicId};
 use logspine_storage::RealDisk;
 
-use super::{OpenRaftLog, RaftLog, RaftLogError};
+use super::{OpenRaftLog, RaftLog, RaftLogError, SNAPSHOT_INTERVAL_BYTES};
 
 const LOG_FILE: &str = "__cluster_metadata-0/00000000000000000000.log";
 const VOTE_FILE: &str = "__cluster_metadata-0/quorum-state";
@@ -22,6 +22,7 @@ fn open_at(dir: &Path, recovery_point: Offset) -> Result<RaftLog, RaftLogError> 
         data_dir: dir.to_path_buf(),
         recovery_point,
         quorum: QuorumConfig::single(0),
+        snapshot_interval_bytes: SNAPSHOT_INTERVAL_BYTES,
         now_ms: 0,
     })
 }
@@ -35,7 +36,13 @@ fn payload(records: &[&str]) -> Vec<u8> {
 }
 
 fn payloads(entries: &[Entry]) -> Vec<&[u8]> {
-    entries.iter().map(|entry| entry.payload.as_slice()).filter(|payload| !payload.is_empty()).collect()
+    let mut payloads = Vec::new();
+    for entry in entries {
+        if let Payload::Records(batch) = &entry.payload {
+            payloads.push(&**batch);
+        }
+    }
+    payloads
 }
 
 /// A log with two committed entries of two and one records, left without a clean stop.
@@ -122,20 +129,46 @@ fn the_only_voter_sets_an_unreadable_vote_aside_and_votes_in_no_term_twice() {
     }
 }
 
+/// Node 0 founds a cluster of three.
+fn found(dir: &Path) -> Result<RaftLog, RaftLogError> {
+    let voter = |node_id: i32| Member {
+        node_id,
+        directory_id: TopicId([node_id as u8 + 1; 16]),
+        host: format!("broker-{node_id}"),
+        port: 9093,
+    };
+    let initial_voters = vec![voter(2), voter(0), voter(1)];
+    RaftLog::open(OpenRaftLog {
+        disk: Arc::new(RealDisk),
+        data_dir: dir.to_path_buf(),
+        recovery_point: Offset(0),
+        quorum: QuorumConfig { me: voter(0), initial_voters, ..QuorumConfig::single(0) },
+        snapshot_interval_bytes: SNAPSHOT_INTERVAL_BYTES,
+        now_ms: 0,
+    })
+}
+
+#[test]
+fn the_voters_of_a_new_cluster_are_on_disk_before_anybody_votes() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    drop(found(dir.path()).expect("an empty directory opens"));
+    let mut log = found(dir.path()).expect("it opens again");
+    let committed = log.advance().expect("the disk works");
+    let members = committed[0].members().expect("the founding entry");
+    assert_eq!((committed.len(), members.to_string()), (1, "voters 0 1 2".to_owned()));
+    assert_eq!(log.quorum().members(), members);
+    assert!(!log.is_leader());
+    let vote = std::fs::read_to_string(dir.path().join(VOTE_FILE)).expect("the members are in effect");
+    assert!(vote.contains(r#""leaderEpoch":0,"votedId":-1"#), "{vote}");
+}
+
 #[test]
 fn a_voter_among_several_does_not_start_with_a_vote_that_does_not_read_back() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let end = filled(dir.path());
+    drop(found(dir.path()).expect("an empty directory opens"));
     let path = dir.path().join(VOTE_FILE);
     std::fs::write(&path, "{").expect("rot");
-    let refused = RaftLog::open(OpenRaftLog {
-        disk: Arc::new(RealDisk),
-        data_dir: dir.path().to_path_buf(),
-        recovery_point: end,
-        quorum: QuorumConfig { voters: vec![0, 1, 2], ..QuorumConfig::single(0) },
-        now_ms: 0,
-    });
-    let refused = refused.map(|_| ()).expect_err("a vote must not be forgotten");
+    let refused = found(dir.path()).map(|_| ()).expect_err("a vote must not be forgotten");
     assert!(refused.to_string().contains("quorum-state does not say whom this node voted for"), "{refused}");
     assert_eq!(std::fs::read(path).expect("the file stays"), b"{");
 }

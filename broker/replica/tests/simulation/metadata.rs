@@ -12,13 +12,14 @@ use std::sync::Arc;
 use logspine_cluster::metadata::{
     AlterOp, ConfigResource, IncrementalAlteration, Input, MetadataImage, MetadataRecord, NewPartitions,
     NewTopic, Outcome, RegisterBroker, Reply, Request, ResourceIncrementalAlteration, Settings, TopicRef,
+    supported_features,
 };
 use logspine_cluster::quorum::QuorumConfig;
 use logspine_protocol::batch::iter_batches;
 use logspine_protocol::types::{BrokerId, Offset, TopicId};
 use logspine_replica::metadata_log::MetadataLog;
 use logspine_replica::planted::Planted;
-use logspine_replica::raft_log::OpenRaftLog;
+use logspine_replica::raft_log::{OpenRaftLog, SNAPSHOT_INTERVAL_BYTES};
 use logspine_storage::sim_disk::{Rng, SimDisk};
 use logspine_storage::{LogDir, StorageError};
 
@@ -51,6 +52,7 @@ struct Fate {
 #[derive(Debug, Clone)]
 enum Asked {
     Register,
+    Heartbeat,
     Create(TopicId),
     Delete(TopicId),
     Grow(TopicId, i32),
@@ -201,11 +203,21 @@ impl World {
         let register = RegisterBroker {
             broker_id: NODE,
             incarnation_id: self.fresh_id(),
-            endpoints: Vec::new(),
-            rack: None,
-            log_dirs: Vec::new(),
+            features: supported_features(),
+            ..RegisterBroker::default()
         };
         self.submit(Asked::Register, Request::RegisterBroker(register))?;
+        self.advance()?;
+        self.report_ready()
+    }
+
+    /// The first heartbeat: from then on the broker gets partitions.
+    fn report_ready(&mut self) -> Checked {
+        let Life::Up(log) = &self.life else { return Ok(()) };
+        let broker_epoch = log.image().broker(NODE).map_or(0, |broker| broker.epoch);
+        let (broker_id, wants_fence, wants_shutdown) = (NODE, false, false);
+        let heartbeat = Request::BrokerHeartbeat { broker_id, broker_epoch, wants_fence, wants_shutdown };
+        self.submit(Asked::Heartbeat, heartbeat)?;
         self.advance()
     }
 
@@ -216,13 +228,14 @@ impl World {
             data_dir: DATA_DIR.into(),
             recovery_point,
             quorum: QuorumConfig::single(NODE.0),
+            snapshot_interval_bytes: SNAPSHOT_INTERVAL_BYTES,
             now_ms: self.now_ms,
         };
         let words = |error: logspine_replica::metadata_log::MetadataLogError| {
             format!("a crash keeps the metadata log from opening: {error}")
         };
         let mut log = MetadataLog::open_planted(open, Settings::default(), self.planted).map_err(words)?;
-        log.advance().map_err(words)?;
+        log.advance(&mut |_| {}).map_err(words)?;
         let term = log.raft().quorum().term();
         if term <= self.term {
             return Err(format!("term {term} begins, and something was answered in term {}", self.term));
@@ -370,7 +383,7 @@ impl World {
     /// One round of the driver.
     fn advance(&mut self) -> Checked {
         let Life::Up(log) = &mut self.life else { return self.reopen() };
-        match log.advance() {
+        match log.advance(&mut |_| {}) {
             Ok(replies) => {
                 replies.into_iter().try_for_each(|reply| self.answered(reply))?;
                 let Life::Up(log) = &self.life else { return Ok(()) };
@@ -395,7 +408,7 @@ impl World {
                 self.reopened += 1;
                 self.check_image(log.image())?;
                 self.life = Life::Up(Box::new(log));
-                Ok(())
+                self.report_ready()
             }
             // The disk still refuses: that is no broken promise, and the next request tries again.
             Err(error) if error.starts_with("a crash keeps") => {
@@ -434,6 +447,7 @@ impl World {
                 self.free_producer_id = block.first.0 + i64::from(block.count);
                 true
             }
+            _ => true,
         };
         match asked {
             Asked::Create(topic_id) if granted => self.fate(topic_id).created = true,

@@ -10,7 +10,7 @@ use std::time::Instant;
 use logspine_protocol::error::ErrorCode;
 use logspine_protocol::messages::fetch::{
     AbortedTransaction, EpochEndOffset, FetchPartition, FetchRequest, FetchResponse, FetchableTopicResponse,
-    PartitionData,
+    LeaderIdAndEpoch, NodeEndpoint, PartitionData,
 };
 use logspine_protocol::types::TopicId;
 use logspine_protocol::wire::{Records, Str};
@@ -49,6 +49,8 @@ pub struct Wanted {
     pub bytes_max: i32,
     pub current_leader_epoch: i32,
     pub last_fetched_epoch: i32,
+    /// Of a follower's log.
+    pub log_start_offset: i64,
 }
 
 impl Wanted {
@@ -60,6 +62,7 @@ impl Wanted {
             bytes_max: partition.partition_max_bytes,
             current_leader_epoch: partition.current_leader_epoch,
             last_fetched_epoch: partition.last_fetched_epoch,
+            log_start_offset: partition.log_start_offset,
         }
     }
 }
@@ -72,6 +75,7 @@ enum Kind {
     },
     Incremental {
         session_id: i32,
+        epoch: i32,
         watch: Arc<Watch>,
     },
 }
@@ -88,13 +92,14 @@ impl Plan {
     pub fn of(
         sessions: &FetchSessionCache,
         request: &FetchRequest<'_>,
+        is_follower: bool,
         version: i16,
         now: Instant,
     ) -> Result<Plan, ErrorCode> {
         let (session_id, epoch) = (request.session_id, request.session_epoch);
         if matches!(epoch, FINAL_EPOCH | INITIAL_EPOCH) {
             sessions.close(session_id);
-            let privileged = request.replica_id >= 0 || request.replica_state.replica_id >= 0;
+            let privileged = is_follower;
             let kind = if epoch == INITIAL_EPOCH { Kind::New { privileged } } else { Kind::Sessionless };
             return Ok(Plan { targets: targets(request, version), kind, now });
         }
@@ -106,7 +111,7 @@ impl Plan {
         let named = named(request, version);
         let Continued { targets, watch } =
             sessions.continue_session(session_id, epoch, uses_ids, named, forgotten, now)?;
-        let kind = watch.map_or(Kind::Sessionless, |watch| Kind::Incremental { session_id, watch });
+        let kind = watch.map_or(Kind::Sessionless, |watch| Kind::Incremental { session_id, epoch, watch });
         Ok(Plan { targets, kind, now })
     }
 
@@ -115,6 +120,14 @@ impl Plan {
         match &self.kind {
             Kind::Incremental { watch, .. } => Some(watch),
             Kind::Sessionless | Kind::New { .. } => None,
+        }
+    }
+
+    /// Whether a later request of the same session has come: answers leave in order, so it must not be kept waiting.
+    pub fn is_superseded(&self, sessions: &FetchSessionCache) -> bool {
+        match self.kind {
+            Kind::Incremental { session_id, epoch, .. } => sessions.has_gone_on(session_id, epoch),
+            Kind::Sessionless | Kind::New { .. } => false,
         }
     }
 
@@ -131,6 +144,7 @@ impl Plan {
         &mut self,
         sessions: &FetchSessionCache,
         is_read_committed: bool,
+        node_endpoints: Vec<NodeEndpoint<'static>>,
     ) -> (FetchResponse<'_>, Vec<LogSlice>) {
         let session_id = match self.kind {
             Kind::Sessionless => 0,
@@ -140,8 +154,9 @@ impl Plan {
                 session_id
             }
         };
-        let mut slices = Vec::new();
-        let mut responses: Vec<FetchableTopicResponse<'_>> = Vec::new();
+        // Most requests have one partition: room for that and no more is a small allocation.
+        let mut slices = Vec::with_capacity(self.targets.len());
+        let mut responses: Vec<FetchableTopicResponse<'_>> = Vec::with_capacity(1);
         let mut last_topic = None;
         for Target { wanted, read, .. } in self.targets.iter_mut().filter(|target| target.has_news) {
             if last_topic != Some(&wanted.topic) {
@@ -153,7 +168,7 @@ impl Plan {
                 topic.partitions.push(data);
             }
         }
-        (FetchResponse { session_id, responses, ..FetchResponse::default() }, slices)
+        (FetchResponse { session_id, responses, node_endpoints, ..FetchResponse::default() }, slices)
     }
 }
 
@@ -164,8 +179,11 @@ fn targets(request: &FetchRequest<'_>, version: i16) -> Vec<Target> {
     });
     let again = duplicates::named_again_later(names).unwrap_or_default();
     let is_last = |position: usize| !again.get(position).copied().unwrap_or_default();
+    let count = request.topics.iter().map(|topic| topic.partitions.len()).sum();
+    let mut targets = Vec::with_capacity(count);
     let named = named(request, version).enumerate().filter(|(position, _)| is_last(*position));
-    named.map(|(_, wanted)| Target::new(wanted)).collect()
+    targets.extend(named.map(|(_, wanted)| Target::new(wanted)));
+    targets
 }
 
 /// The partitions that a request names.
@@ -177,12 +195,15 @@ fn named(request: &FetchRequest<'_>, version: i16) -> impl Iterator<Item = Wante
 }
 
 fn topic_response(topic: &TopicKey) -> FetchableTopicResponse<'_> {
+    let partitions = Vec::with_capacity(1);
     match topic {
-        TopicKey::Name(name) => {
-            FetchableTopicResponse { topic: Str::Borrowed(name), ..FetchableTopicResponse::default() }
-        }
+        TopicKey::Name(name) => FetchableTopicResponse {
+            topic: Str::Borrowed(name),
+            partitions,
+            ..FetchableTopicResponse::default()
+        },
         TopicKey::Id(topic_id) => {
-            FetchableTopicResponse { topic_id: *topic_id, ..FetchableTopicResponse::default() }
+            FetchableTopicResponse { topic_id: *topic_id, partitions, ..FetchableTopicResponse::default() }
         }
     }
 }
@@ -218,7 +239,12 @@ fn partition_data(
         diverging_epoch: read
             .diverging
             .map_or_else(EpochEndOffset::default, |(epoch, end_offset)| EpochEndOffset { epoch, end_offset }),
+        current_leader: read.current_leader.map_or_else(
+            LeaderIdAndEpoch::default,
+            |(leader_id, leader_epoch)| LeaderIdAndEpoch { leader_id, leader_epoch },
+        ),
         aborted_transactions: is_read_committed.then(|| aborted(read)),
+        preferred_read_replica: read.preferred.map_or(-1, |preferred| preferred.0),
         records: Some(records),
         ..PartitionData::default()
     }

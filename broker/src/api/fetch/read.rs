@@ -9,12 +9,15 @@ use std::sync::Arc;
 
 use logspine_protocol::error::ErrorCode;
 use logspine_protocol::messages::fetch::FetchRequest;
-use logspine_protocol::types::{LeaderEpoch, Offset};
+use logspine_protocol::types::{BrokerId, LeaderEpoch, Offset};
 use logspine_replica::{Isolation, PartitionView, ReadBudget};
 use logspine_storage::{AbortedTxn, LogSlice, ReadError};
 
+use super::follower::Follower;
 use super::plan::{Plan, TopicKey, Wanted};
+use super::rack::RackReader;
 use crate::api::{RequestContext, partition_errors};
+use crate::broker::Broker;
 use crate::partition::{FetchWaiter, Lookup, PartitionHandle, Watch};
 
 /// What one partition answers.
@@ -29,6 +32,10 @@ pub struct PartitionRead {
     pub aborted: Vec<AbortedTxn>,
     /// The client's log differs from ours from here on: epoch and end offset (KIP-595).
     pub diverging: Option<(i32, i64)>,
+    /// Who leads, and in which epoch, if it is not this broker (KIP-951).
+    pub current_leader: Option<(i32, i32)>,
+    /// The follower that the client should read from instead (KIP-392).
+    pub preferred: Option<BrokerId>,
 }
 
 impl PartitionRead {
@@ -41,7 +48,14 @@ impl PartitionRead {
             slice: None,
             aborted: Vec::new(),
             diverging: None,
+            current_leader: None,
+            preferred: None,
         }
+    }
+
+    /// Whether the client has to do something before it can read on.
+    pub fn is_refusal(&self) -> bool {
+        self.error != ErrorCode::None || self.diverging.is_some() || self.preferred.is_some()
     }
 }
 
@@ -86,15 +100,19 @@ impl Pass {
 
 /// What one partition has.
 enum Looked {
-    Read(PartitionRead),
+    /// With the end of what this reader could see, as of just before.
+    Read(PartitionRead, Offset),
     /// The answer without the records, which have to come from the disk.
     Cold(PartitionRead),
 }
 
-/// The limits of a request.
+/// The limits of a request. A follower reads everything that was appended.
 pub struct Reads {
     bytes_max: i32,
     isolation: Isolation,
+    rack: Option<RackReader>,
+    /// A follower, while this broker has a quota for what it sends to some.
+    throttled: Option<(BrokerId, Arc<Broker>)>,
 }
 
 /// Has a waiter told of what comes in until dropped: by its session, or by each of its partitions.
@@ -124,18 +142,6 @@ impl Drop for Registered {
     }
 }
 
-/// Counts what an answer takes along, and the partitions that failed.
-pub fn count(context: &RequestContext, targets: &[Target]) {
-    for target in targets {
-        if target.read.error != ErrorCode::None {
-            context.broker.metrics.failed_fetch_requests.inc();
-        }
-        if let (Ok(partition), Some(slice)) = (&target.found, &target.read.slice) {
-            partition.traffic.fetched(u64::from(slice.len));
-        }
-    }
-}
-
 /// Looks every partition up.
 pub fn find_all(context: &RequestContext, targets: &mut [Target]) {
     for target in targets {
@@ -144,13 +150,35 @@ pub fn find_all(context: &RequestContext, targets: &mut [Target]) {
 }
 
 impl Reads {
-    pub fn of(context: &RequestContext, request: &FetchRequest<'_>) -> Reads {
+    pub fn of(context: &RequestContext, request: &FetchRequest<'_>, follower: Option<Follower>) -> Reads {
+        let is_follower = follower.is_some();
+        let broker = &context.broker;
+        let throttled = follower.filter(|_| broker.throttles.is_leader_limited());
         Reads {
-            bytes_max: request.max_bytes.min(context.broker.config.fetch_max_bytes),
+            bytes_max: request.max_bytes.min(broker.config.fetch_max_bytes),
             isolation: match request.isolation_level {
+                _ if is_follower => Isolation::LogEnd,
                 1 => Isolation::LastStable,
                 _ => Isolation::HighWatermark,
             },
+            rack: if is_follower { None } else { RackReader::of(context, request) },
+            throttled: throttled.map(|follower| (follower.id(), Arc::clone(broker))),
+        }
+    }
+
+    /// Counts what an answer takes along, and the partitions that failed.
+    pub fn count(&self, context: &RequestContext, targets: &[Target]) {
+        for target in targets {
+            if target.read.error != ErrorCode::None {
+                context.broker.metrics.failed_fetch_requests.inc();
+            }
+            if let (Ok(partition), Some(slice)) = (&target.found, &target.read.slice) {
+                let bytes = u64::from(slice.len);
+                partition.traffic.fetched(bytes);
+                if let Some((_, broker)) = &self.throttled {
+                    broker.throttles.sent(partition, bytes);
+                }
+            }
         }
     }
 
@@ -166,11 +194,12 @@ impl Reads {
             target.is_at_end = false;
             target.read = match &target.found {
                 Ok(partition) => match self.read(partition, &target.wanted, budget) {
-                    Looked::Read(read) => {
+                    Looked::Read(read, end) => {
                         target.cold = None;
-                        // The watermark that was read before: what passes it afterwards is told.
+                        // The end that was read before: what passes it afterwards is told.
                         let is_sound = read.error == ErrorCode::None && partition.is_healthy();
-                        target.is_at_end = is_sound && target.wanted.fetch_offset >= read.high_watermark;
+                        let end = end.0.max(read.high_watermark);
+                        target.is_at_end = is_sound && target.wanted.fetch_offset >= end;
                         read
                     }
                     Looked::Cold(read) => {
@@ -181,7 +210,7 @@ impl Reads {
                 },
                 Err(code) => PartitionRead::error(*code),
             };
-            pass.has_news |= target.read.error != ErrorCode::None || target.read.diverging.is_some();
+            pass.has_news |= target.read.is_refusal();
             if let (Some(slice), Ok(partition)) = (&target.read.slice, &target.found) {
                 pass.bytes += i64::from(slice.len);
                 // A slice ends with its segment: from an older one more is there than it holds.
@@ -202,9 +231,12 @@ impl Reads {
 
     fn read(&self, partition: &PartitionHandle, wanted: &Wanted, budget: ReadBudget) -> Looked {
         let view = partition.view();
-        let fenced = partition_errors::of_epoch(wanted.current_leader_epoch, view.leader_epoch().0);
-        if fenced != ErrorCode::None {
-            return Looked::Read(PartitionRead::error(fenced));
+        let limit = view.limit(self.isolation);
+        match partition_errors::check_leader(view, wanted.current_leader_epoch) {
+            Ok(()) => {}
+            Err(ErrorCode::NotLeaderOrFollower)
+                if self.rack.as_ref().is_some_and(RackReader::is_neighbour) => {}
+            Err(code) => return Looked::Read(PartitionRead::error(code), limit),
         }
         let mut read = PartitionRead {
             high_watermark: view.high_watermark().0,
@@ -212,17 +244,28 @@ impl Reads {
             last_stable_offset: view.last_stable_offset().0,
             ..PartitionRead::error(ErrorCode::None)
         };
-        if let Some(diverging) = diverging(partition, wanted) {
-            read.diverging = Some(diverging);
-            return Looked::Read(read);
+        let last_fetched_epoch = LeaderEpoch(wanted.last_fetched_epoch);
+        if let Some(end) = view.parting(last_fetched_epoch, Offset(wanted.fetch_offset)) {
+            read.diverging = Some((end.epoch.0, end.end_offset.0));
+            return Looked::Read(read, limit);
         }
-        let (from, limit) = (Offset(wanted.fetch_offset), view.limit(self.isolation));
+        if let Some((follower, broker)) = &self.throttled
+            && broker.throttles.holds_back(partition, *follower)
+        {
+            return Looked::Read(read, limit);
+        }
+        let from = Offset(wanted.fetch_offset);
+        let leads = self.rack.as_ref().filter(|_| view.is_leader());
+        if let Some(preferred) = leads.and_then(|rack| rack.preferred(partition, from)) {
+            read.preferred = Some(preferred);
+            return Looked::Read(read, limit);
+        }
         match view.log().try_read(from, limit, budget.bytes_max, budget.at_least_one_batch) {
             Ok(None) => return Looked::Cold(read),
             Ok(Some(slice)) => self.take(&mut read, partition, Ok(slice)),
             Err(error) => self.take(&mut read, partition, Err(error)),
         }
-        Looked::Read(read)
+        Looked::Read(read, limit)
     }
 
     /// Puts what was read, or why it was not, into a partition's answer.
@@ -242,7 +285,11 @@ impl Reads {
                 if matches!(error, ReadError::Storage(_)) {
                     tracing::error!(topic = %partition.topic, partition = partition.index, "fetch: {error}");
                 }
-                *read = PartitionRead::error(partition_errors::of_read(&error));
+                // A follower whose offset is gone goes on where the log begins.
+                let log_start_offset =
+                    if self.isolation == Isolation::LogEnd { read.log_start_offset } else { -1 };
+                let error = PartitionRead::error(partition_errors::of_read(&error));
+                *read = PartitionRead { log_start_offset, ..error };
             }
         }
     }
@@ -282,14 +329,4 @@ fn find(context: &RequestContext, wanted: &Wanted) -> Result<Arc<PartitionHandle
             _ => Err(ErrorCode::UnknownTopicOrPartition),
         },
     }
-}
-
-/// Where the log of a client that last fetched `last_fetched_epoch` parts from ours, if it does.
-fn diverging(partition: &PartitionHandle, wanted: &Wanted) -> Option<(i32, i64)> {
-    if wanted.last_fetched_epoch < 0 {
-        return None;
-    }
-    let end = partition.view().log().end_offset_for_epoch(LeaderEpoch(wanted.last_fetched_epoch))?;
-    let parts = end.epoch.0 < wanted.last_fetched_epoch || end.end_offset.0 < wanted.fetch_offset;
-    parts.then_some((end.epoch.0, end.end_offset.0))
 }

@@ -4,7 +4,8 @@
 //! and the client goes on with full requests. Session ids are random, so that one client does not hit another's.
 //! Partitions that returned records go to the end of their session's order, so that none starves. A partition that is
 //! read to its end sleeps until it tells that it moved (`partition/watch.rs`): a request costs what moved, however many
-//! partitions its session has. Kafka: FetchSession, FetchSessionCacheShard.
+//! partitions its session has. A follower names a partition again when the records that it got are on its disk, and gets
+//! no more of it before; meanwhile it asks for others. Kafka: FetchSession, FetchSessionCacheShard.
 
 use std::collections::{BTreeSet, HashMap};
 use std::hash::{BuildHasher, Hasher, RandomState};
@@ -16,7 +17,7 @@ use parking_lot::Mutex;
 
 use super::plan::{TopicKey, Wanted};
 use super::read::{PartitionRead, Target};
-use crate::partition::{PartitionHandle, Watch};
+use crate::partition::{PartitionHandle, Sees, Watch};
 
 /// A session that was not used for longer than this may be evicted by any, and a session that lives for longer than
 /// this by one that is worth more.
@@ -33,6 +34,8 @@ struct Entry {
     log_start_offset: i64,
     /// The replica that tells the session of its moves.
     told_by: Weak<PartitionHandle>,
+    /// A follower has records of it, or an error, and has not named it again.
+    is_under_way: bool,
 }
 
 struct Session {
@@ -74,8 +77,7 @@ impl Entry {
     /// Notes an answer; true if it says something that the client does not know.
     fn note(&mut self, read: &PartitionRead) -> bool {
         let has_news = read.slice.is_some()
-            || read.error != ErrorCode::None
-            || read.diverging.is_some()
+            || read.is_refusal()
             || read.high_watermark != self.high_watermark
             || read.log_start_offset != self.log_start_offset;
         self.high_watermark = read.high_watermark;
@@ -84,10 +86,16 @@ impl Entry {
     }
 
     /// Whether this replica was already telling when it was read; from here on it is.
-    fn is_told_by(&mut self, replica: &Arc<PartitionHandle>, watch: &Arc<Watch>, slot: u32) -> bool {
+    fn is_told_by(
+        &mut self,
+        replica: &Arc<PartitionHandle>,
+        watch: &Arc<Watch>,
+        slot: u32,
+        sees: Sees,
+    ) -> bool {
         let is_known = std::ptr::eq(self.told_by.as_ptr(), Arc::as_ptr(replica));
         if !is_known {
-            replica.watch(watch, slot);
+            replica.watch(watch, slot, sees);
             self.told_by = Arc::downgrade(replica);
         }
         is_known
@@ -126,7 +134,7 @@ impl Session {
             match self.positions.get(&key(&wanted)).copied() {
                 Some(slot) => {
                     if let Some(entry) = &mut self.entries[slot as usize] {
-                        entry.wanted = wanted;
+                        (entry.wanted, entry.is_under_way) = (wanted, false);
                         self.awake.insert((entry.turn, slot));
                     }
                 }
@@ -151,8 +159,9 @@ impl Session {
         self.positions.insert(key(&wanted), slot);
         self.awake.insert((turn, slot));
         let (high_watermark, log_start_offset) = (-1, -1);
+        let (told_by, is_under_way) = (Weak::new(), false);
         self.entries[slot as usize] =
-            Some(Entry { wanted, turn, high_watermark, log_start_offset, told_by: Weak::new() });
+            Some(Entry { wanted, turn, high_watermark, log_start_offset, told_by, is_under_way });
     }
 
     /// Wakes what moved; returns those that slept.
@@ -162,7 +171,7 @@ impl Session {
         for slot in moved {
             // A slot may have been given up, and what told may have been its partition before.
             let Some(Some(entry)) = self.entries.get(slot as usize) else { continue };
-            if self.awake.insert((entry.turn, slot)) {
+            if !entry.is_under_way && self.awake.insert((entry.turn, slot)) {
                 woken.push(Target::new(entry.wanted.clone()));
             }
         }
@@ -173,10 +182,16 @@ impl Session {
     fn note(&mut self, target: &Target) -> bool {
         let Some(&slot) = self.positions.get(&key(&target.wanted)) else { return true };
         let next_turn = self.next_turn + 1;
+        let sees = if self.privileged { Sees::Appended } else { Sees::Committed };
         let Some(entry) = &mut self.entries[slot as usize] else { return true };
         let has_news = entry.note(&target.read);
-        let is_told = target.found.as_ref().is_ok_and(|found| entry.is_told_by(found, &self.watch, slot));
-        if target.read.slice.is_some() {
+        let is_told =
+            target.found.as_ref().is_ok_and(|found| entry.is_told_by(found, &self.watch, slot, sees));
+        let has_records = target.read.slice.is_some();
+        if self.privileged && (has_records || target.read.is_refusal()) {
+            self.awake.remove(&(entry.turn, slot));
+            entry.is_under_way = true;
+        } else if has_records {
             self.awake.remove(&(entry.turn, slot));
             (entry.turn, self.next_turn) = (next_turn, next_turn);
             self.awake.insert((next_turn, slot));
@@ -246,18 +261,26 @@ impl FetchSessionCache {
         if session.uses_ids != uses_ids {
             return Err(ErrorCode::FetchSessionTopicIdError);
         }
-        session.epoch = if epoch == i32::MAX { 1 } else { epoch + 1 };
+        session.epoch = following(epoch);
         session.last_used = now;
         session.update(named, forgotten);
         if session.positions.is_empty() {
             sessions.remove(&session_id);
             return Ok(Continued { targets: Vec::new(), watch: None });
         }
+        // Whoever waits in an earlier request of this session goes first, and at once.
+        session.watch.end_wait();
         session.wake_moved();
         let target = |&(_, slot): &(u64, u32)| session.entries[slot as usize].as_ref();
         let awake = session.awake.iter().filter_map(target);
         let targets = awake.map(|entry| Target::new(entry.wanted.clone())).collect();
         Ok(Continued { targets, watch: Some(Arc::clone(&session.watch)) })
+    }
+
+    /// Whether a request after that of this epoch has come.
+    pub fn has_gone_on(&self, session_id: i32, epoch: i32) -> bool {
+        let sessions = self.sessions.lock();
+        sessions.get(&session_id).is_some_and(|session| session.epoch != following(epoch))
     }
 
     /// What moved since the request began and is not among its targets.
@@ -274,6 +297,11 @@ impl FetchSessionCache {
             target.has_news = session.note(target);
         }
     }
+}
+
+/// The epoch of the next request.
+fn following(epoch: i32) -> i32 {
+    if epoch == i32::MAX { 1 } else { epoch + 1 }
 }
 
 /// Who goes for a new session that is worth this much: the one idle longest, if that is long enough; else the one

@@ -175,9 +175,9 @@ impl Plan {
 /// Every log directory of the node was named.
 fn check_directories(node: &KafkaNode, metadata: &KafkaMetadata) -> Result<(), KafkaError> {
     let node_id = node.node_id;
-    let registered = metadata.brokers.get(&BrokerId(node_id)).ok_or(KafkaError::NoBroker { node_id })?;
+    let registered = metadata.image.broker(BrokerId(node_id)).ok_or(KafkaError::NoBroker { node_id })?;
     let named = |id: &TopicId| node.dirs.iter().any(|dir| dir.meta.directory_id == *id);
-    match registered.iter().find(|id| !named(id)) {
+    match registered.log_dirs.iter().find(|id| !named(id)) {
         Some(id) => Err(KafkaError::DirectoryNotNamed { node_id, directory_id: id.to_string() }),
         None => Ok(()),
     }

@@ -10,12 +10,10 @@ use std::sync::Arc;
 
 use logspine_cluster::metadata::{Broker, CLUSTER_METADATA_TOPIC_NAME, MetadataRecord, Partition};
 use logspine_cluster::quorum::QuorumConfig;
-use logspine_protocol::batch::BatchBuilder;
-use logspine_protocol::compression::Codec;
 use logspine_protocol::types::{BrokerId, Offset, TopicId};
-use logspine_replica::raft_log::{OpenRaftLog, RaftLog};
+use logspine_replica::raft_log::{OpenRaftLog, RaftLog, SNAPSHOT_INTERVAL_BYTES};
 use logspine_storage::checkpoint::Offsets;
-use logspine_storage::{CleanShutdown, Disk, LogDir, MetaProperties, RealDisk, disk, names};
+use logspine_storage::{CleanShutdown, Disk, LogDir, RealDisk, disk, names};
 
 use super::super::error::{KafkaError, io_at};
 use super::super::metadata::KafkaMetadata;
@@ -23,12 +21,10 @@ use super::super::node::KafkaNode;
 use super::plan::{Plan, PlannedPartition};
 use super::take_over::Taken;
 use super::transfer::{self, Mode};
-use crate::identity;
+use crate::identity::{self, Identity};
 
 /// The mark of an unfinished import; holds the word of its mode.
 pub const UNFINISHED: &str = "import-kafka.unfinished";
-/// Records of one batch of the metadata log.
-const BATCH_RECORDS: usize = 1000;
 
 /// The directory, locked and marked.
 pub struct Target {
@@ -126,11 +122,8 @@ impl Target {
         self.log_dir.write_high_watermarks(&high_watermarks)?;
         let recovery_points = std::mem::take(&mut self.recovery_points);
         self.log_dir.write_recovery_points(|| recovery_points)?;
-        self.log_dir.write_meta_properties(&MetaProperties {
-            cluster_id: node.cluster_id.clone(),
-            node_id: node.node_id,
-            directory_id,
-        })?;
+        let identity = Identity::new(&*node.cluster_id, node.node_id, directory_id);
+        self.log_dir.write_meta_properties(&identity)?;
         self.log_dir.write_clean_shutdown(CleanShutdown { broker_epoch: broker.epoch })?;
         let mark = path.join(UNFINISHED);
         std::fs::remove_file(&mark).map_err(io_at("remove", &mark))?;
@@ -139,25 +132,15 @@ impl Target {
 
     /// A new metadata log of one voter; returns its end.
     fn write_metadata(&self, node: BrokerId, records: &[MetadataRecord]) -> Result<Offset, KafkaError> {
-        let mut log = RaftLog::open(OpenRaftLog {
+        let open = OpenRaftLog {
             disk: self.log_dir.disk().clone(),
             data_dir: self.path().to_path_buf(),
             recovery_point: Offset(0),
             quorum: QuorumConfig::single(node.0),
+            snapshot_interval_bytes: SNAPSHOT_INTERVAL_BYTES,
             now_ms: 0,
-        })?;
-        log.advance()?;
-        for records in records.chunks(BATCH_RECORDS) {
-            let mut batch = BatchBuilder::new(Codec::None);
-            for record in records {
-                batch.append(0, None, Some(&record.encode()), &[]);
-            }
-            log.propose(batch.build())?;
-            log.advance()?;
-        }
-        let end_offset = log.log_end_offset();
-        log.close()?;
-        Ok(end_offset)
+        };
+        Ok(RaftLog::begin_with(open, &Vec::from_iter(records.iter().map(MetadataRecord::encode)))?)
     }
 }
 
@@ -169,10 +152,9 @@ fn records(metadata: &KafkaMetadata, plan: &Plan, directory_id: TopicId) -> (Bro
         id: plan.node,
         epoch: metadata.image.last_broker_epoch().max(1),
         incarnation_id: known.map_or(TopicId::ZERO, |broker| broker.incarnation_id),
-        endpoints: Vec::new(),
-        rack: None,
         fenced: true,
         log_dirs: vec![directory_id],
+        ..Broker::default()
     };
     let mut records = vec![MetadataRecord::RegisterBroker(broker.clone())];
     let mut topic_id = TopicId::ZERO;

@@ -11,7 +11,7 @@ use logspine_cluster::metadata::configs::{ConfigMap, Layers, TopicConfig};
 use logspine_protocol::batch::BatchBuilder;
 use logspine_protocol::compression::Codec;
 use logspine_protocol::types::{BrokerId, LeaderEpoch, Offset, TopicId};
-use logspine_replica::{LeaderAppend, LeaderWord};
+use logspine_replica::{LeaderAppend, LeaderWord, Role};
 use logspine_storage::disk::{Access, DiskLock, Entry, Space};
 use logspine_storage::{Disk, DiskFile, LogDir, RealDisk, Unlink};
 use parking_lot::Mutex;
@@ -114,7 +114,13 @@ fn partition(dir: &Path) -> (Arc<Registry>, Arc<PartitionHandle>, Arc<Watched>, 
         segment_bytes: 1 << 20,
         retention_bytes: 0,
         file_delete_delay_ms: 0,
-        ..TopicConfig::resolve(&Layers { topic: &none, broker: &none, cluster: &none, file: &none })
+        ..TopicConfig::resolve(&Layers {
+            topic: &none,
+            broker: &none,
+            cluster: &none,
+            file: &none,
+            replicas: 1,
+        })
     };
     let leader = LeaderWord {
         leader_epoch: LeaderEpoch(0),
@@ -129,7 +135,7 @@ fn partition(dir: &Path) -> (Arc<Registry>, Arc<PartitionHandle>, Arc<Watched>, 
         topic_id: TopicId([1; 16]),
         index: 0,
         config: config.into(),
-        leader,
+        role: Role::Leader(leader),
     };
     let handle = registry.open(0, spec).unwrap();
     let answers: Arc<dyn Answers> = handle.clone();
@@ -176,7 +182,7 @@ fn segments_are_freed_by_housekeeping_alone_and_never_under_a_partitions_lock() 
     let end = (0..4).fold(Offset(0), |_, _| append(&handle));
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
     let deadline = std::time::Instant::now() + DEADLINE;
-    runtime.block_on(handle.wait_committed(end, deadline)).unwrap();
+    runtime.block_on(handle.wait_committed(end, LeaderEpoch(0), deadline)).unwrap();
     let config = LogDirConfig {
         reserve_bytes: 0,
         retention_check_interval_ms: 5,

@@ -140,10 +140,11 @@ impl Log {
         if clean || self.flush_cap.is_some() || self.poison.check().is_err() {
             return None;
         }
-        if created && self.dirty.active.is_none() {
-            // Empty by a truncation, perhaps, which nobody synced.
+        if (created || self.uncut) && self.dirty.active.is_none() {
+            // Cut by a truncation, perhaps, of this process or the one before, which nobody synced.
             self.dirty.active = Some(self.active.file().ok()?);
         }
+        self.leave_resume_point();
         let dirty = std::mem::take(&mut self.dirty);
         Some(self.flush_up_to(self.log_end(), dirty))
     }

@@ -68,8 +68,9 @@ impl Log {
         let file = last.file()?;
         let path = last.path(names::LOG);
         file.truncate(position).map_err(io_at("truncate", &path))?;
-        last.clear_index_files()?;
+        self.forget_resume_points(last.base_offset)?;
         last.change(|current| *current = state);
+        last.cut_index_files()?;
         last.set_active(true);
         (self.active, self.dirty.active) = (last.clone(), Some(file));
         Ok(())
@@ -116,8 +117,9 @@ impl Log {
         }
         let file = active.file()?;
         file.truncate(0).map_err(io_at("truncate", &active.path(names::LOG)))?;
-        active.clear_index_files()?;
+        self.forget_resume_points(offset)?;
         active.change(|state| *state = State::empty(offset));
+        active.cut_index_files()?;
         active.set_active(true);
         (self.active, self.dirty.active) = (active.clone(), Some(file));
         self.reader.publish_segments(vec![active]);
@@ -175,9 +177,9 @@ impl Log {
         }
         self.unclosed = true;
         self.allocated_bytes = 0;
+        self.count_resume_interval();
         self.dirty.epochs |= self.reader.epochs.write().truncate_from_end(log_end);
         self.reader.forget_open();
-        recovery::remove_snapshots_after(&*self.disk, &self.dir, log_end)?;
         if !self.config.planted.has(Bug::AbortedTxnsKept) {
             self.reader.txn_index.truncate(log_end)?;
         }

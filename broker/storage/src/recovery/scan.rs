@@ -1,8 +1,9 @@
 //! Loading segments that are believed, scanning those that are not.
 //!
-//! The scan starts at the segment that holds the recovery point and goes on to the end: every batch whole, CRC
-//! right, offsets rising without a hole between segments, leader epochs not falling. The first batch that breaks
-//! a rule decides: above the recovery point the rest is cut, below it the log is damaged from there.
+//! The scan starts at the newest resume point below the recovery point, or with the segment that holds that, and goes
+//! on to the end: every batch whole, CRC right, offsets rising without a hole between segments, leader epochs not
+//! falling. The first batch that breaks a rule decides: above the recovery point the rest is cut, below it the log is
+//! damaged from there.
 
 use std::io::IoSlice;
 use std::path::Path;
@@ -11,7 +12,8 @@ use std::sync::Arc;
 use logspine_protocol::batch::BatchError;
 use logspine_protocol::types::Offset;
 
-use super::{Found, cut};
+use super::snapshots::remove_snapshots_after;
+use super::{Found, cut, holes, resume};
 use crate::disk::{DiskFile, read_exact_at};
 use crate::epochs::Epochs;
 use crate::error::{Damage, StorageError, io_at};
@@ -24,10 +26,12 @@ use crate::{names, partition_metadata};
 /// What a scan leaves.
 pub(super) struct Scanned {
     pub segments: Vec<Arc<Segment>>,
-    /// Base offset of the first segment that was scanned.
-    pub from: Offset,
+    /// Up to here files beside the batches are believed: where the scan began, or the resume point behind that.
+    pub believed: Offset,
     /// The active segment is written but not synced; a flush has to follow.
     pub is_unsynced: bool,
+    /// Names were taken away; the next flush has to sync that.
+    pub has_lost_names: bool,
 }
 
 /// Loads every segment as it was closed; `None` if the files do not fit together, so that a scan must decide.
@@ -42,7 +46,7 @@ pub(super) fn load_all(
             segments.push(Arc::new(load_sealed(args, dir, *base, *end)?));
             continue;
         }
-        match Segment::load(&args.disk, dir, *base, None, args.now_ms)? {
+        match Segment::load_last(&args.disk, dir, *base, args.now_ms)? {
             Some(segment) => segments.push(Arc::new(segment)),
             None => return Ok(None),
         }
@@ -50,10 +54,13 @@ pub(super) fn load_all(
     Ok(Some(segments))
 }
 
-/// A segment that ends where the next one begins.
+/// A segment that ends where the next one begins, or did once.
 fn load_sealed(args: &OpenLog, dir: &Arc<Path>, base: Offset, end: Offset) -> Result<Segment, StorageError> {
-    match Segment::load(&args.disk, dir, base, Some(end), args.now_ms)? {
-        Some(segment) if segment.size_bytes() > 0 => Ok(segment),
+    match Segment::load_sealed(&args.disk, dir, base, end, args.now_ms)? {
+        Some((segment, found_end)) if segment.size_bytes() > 0 => {
+            holes::behind(args, &segment, (found_end, segment.size_bytes()), end, false);
+            Ok(segment)
+        }
         _ => rebuild_believed(args, dir, base, end),
     }
 }
@@ -75,28 +82,21 @@ fn rebuild_believed(
     while let Ok(Some(found)) = walk.next() {
         state.push(&found.header, args.config.index_interval_bytes);
     }
-    tracing::warn!(path = %path.display(), "the index files of a segment are missing or do not fit it; they are written anew");
-    note_missing(args, &segment, &state, end);
+    let walked = (state.end_offset, state.size_bytes);
+    let is_cut = holes::is_cut(&segment, walked, end);
+    holes::behind(args, &segment, walked, end, is_cut);
+    state.end_indexes();
     state.size_bytes = size_bytes;
     state.end_offset = end;
     segment.change(|current| *current = state);
-    segment.clear_index_files()?;
-    segment.write_indexes(true)?;
+    // Of a segment that was cut they are the proof, for the next start too.
+    if !is_cut {
+        tracing::warn!(path = %path.display(), "the index files of a segment are missing or do not fit it; they are written anew");
+        segment.cut_index_files()?;
+        segment.write_indexes(false)?;
+    }
     segment.close_if_sealed();
     Ok(segment)
-}
-
-/// A sealed segment whose batches end before the next one begins was cut. Where compaction is at work that is no proof.
-fn note_missing(args: &OpenLog, segment: &Segment, walked: &State, end: Offset) {
-    if walked.end_offset >= end || args.config.cleanup_policy.compact {
-        return;
-    }
-    let reason = format!("the segment ends at offset {}, the next one begins at {end}", walked.end_offset);
-    let path = segment.path(names::LOG);
-    let missing = Damage { path, position: walked.size_bytes, offset: walked.end_offset, reason };
-    tracing::error!(damage = %missing, "records are missing; the offsets around them are served");
-    // Nobody else sets it: the segment is new.
-    let _ = segment.missing.set(missing);
 }
 
 /// Loads what lies below the recovery point and scans the rest.
@@ -118,17 +118,23 @@ pub(super) fn recover(
     for (number, (base, _)) in found.logs[..first.min(found.logs.len())].iter().enumerate() {
         segments.push(Arc::new(load_sealed(args, dir, *base, found.logs[number + 1].0)?));
     }
-    epochs.truncate_from_end(from);
+    let resumed = resume::find(args, dir, from, &found.names);
+    let believed = resumed.as_ref().map_or(from, |point| point.offset);
+    let has_lost_names = distrust_snapshots(args, dir, believed)?;
+    epochs.truncate_from_end(resumed.as_ref().map_or(from, |point| point.state.end_offset));
+    let mut known = resumed.map(|point| point.state);
     let mut expected = from;
     for (number, (base, len_bytes)) in found.logs.iter().enumerate().skip(first) {
+        let known = known.take().unwrap_or_else(|| State::empty(*base));
+        let known_bytes = known.size_bytes;
         let segment = Segment::with_state(&args.disk, dir, *base, State::empty(*base), args.now_ms);
         let stopped = if *base == expected {
-            scan(args, &segment, epochs)?
+            scan(args, &segment, known, epochs)?
         } else {
             let reason = format!("the segment before it ends at offset {expected}");
             Some(Stopped { position: 0, reason })
         };
-        recovered.scanned_bytes += segment.size_bytes();
+        recovered.scanned_bytes += segment.size_bytes().saturating_sub(known_bytes);
         expected = segment.end_offset();
         let Some(stopped) = stopped else {
             segments.push(Arc::new(segment));
@@ -151,22 +157,44 @@ pub(super) fn recover(
         }
         break;
     }
-    let mut is_unsynced = false;
-    if recovered.damage.is_none() {
-        missing_tail(args, &segments, recovered);
-        let scanned = &segments[first.min(segments.len())..];
-        match scanned {
-            [only] if was_durable(args, only, recovered) => drop(index_anew(only, false)?),
-            [only] if may_be_flushed_later(args, recovered) => {
-                index_anew(only, false)?;
-                rewrite(only, args.recovery_point)?;
-                cut_again(only)?;
-                is_unsynced = !args.config.planted.has(Bug::RecoveredNotSynced);
-            }
-            _ => make_durable(args, dir, scanned)?,
-        }
+    let is_unsynced =
+        recovered.damage.is_none() && settle(args, dir, &segments, first.min(segments.len()), recovered)?;
+    Ok(Scanned { segments, believed, is_unsynced, has_lost_names })
+}
+
+/// Takes the snapshots away that describe what is read again. One below the recovery point would count at once if a power cut
+/// brought it back; thousands of others are left to a flush.
+fn distrust_snapshots(args: &OpenLog, dir: &Path, believed: Offset) -> Result<bool, StorageError> {
+    if args.config.planted.has(Bug::SnapshotNewerThanLog) {
+        return Ok(false);
     }
-    Ok(Scanned { segments, from, is_unsynced })
+    let removed = remove_snapshots_after(&*args.disk, dir, believed)?;
+    if removed.is_some_and(|first| first < args.recovery_point) {
+        args.disk.sync_dir(dir).map_err(io_at("sync", dir))?;
+    }
+    Ok(removed.is_some())
+}
+
+/// Makes what a scan found good durable, as far as that cannot wait for a flush; true if one has to follow.
+fn settle(
+    args: &OpenLog,
+    dir: &Arc<Path>,
+    segments: &[Arc<Segment>],
+    first_scanned: usize,
+    recovered: &mut Recovered,
+) -> Result<bool, StorageError> {
+    missing_tail(args, segments, recovered);
+    match &segments[first_scanned..] {
+        [only] if was_durable(args, only, recovered) => drop(index_anew(args, dir, only, false)?),
+        [only] if may_be_flushed_later(args, recovered) => {
+            index_anew(args, dir, only, false)?;
+            rewrite(only, args.recovery_point)?;
+            cut_again(only)?;
+            return Ok(!args.config.planted.has(Bug::RecoveredNotSynced));
+        }
+        scanned => make_durable(args, dir, scanned)?,
+    }
+    Ok(false)
 }
 
 /// The log ends below a point that was once durable: bytes are missing, and to give their offsets away again would
@@ -213,7 +241,7 @@ fn make_durable(args: &OpenLog, dir: &Arc<Path>, scanned: &[Arc<Segment>]) -> Re
     }
     for (number, segment) in scanned.iter().enumerate() {
         let sealed = number + 1 < scanned.len();
-        for file in index_anew(segment, sealed)?.into_iter().flatten() {
+        for file in index_anew(args, dir, segment, sealed)?.into_iter().flatten() {
             file.sync_data().map_err(io_at("sync", &segment.path(names::INDEX)))?;
         }
         if !args.config.planted.has(Bug::TailNotRewritten) {
@@ -237,8 +265,16 @@ fn make_durable(args: &OpenLog, dir: &Arc<Path>, scanned: &[Arc<Segment>]) -> Re
 }
 
 /// Writes a segment's index files from what the scan found; those of an active segment only if there is an entry.
-fn index_anew(segment: &Segment, sealed: bool) -> Result<Option<[Arc<dyn DiskFile>; 2]>, StorageError> {
-    segment.clear_index_files()?;
+///
+/// A resume point whose removal a power cut took back would lead the next start into files of which one is old and one is
+/// half new: no removal is open when the old ones go.
+fn index_anew(
+    args: &OpenLog,
+    dir: &Path,
+    segment: &Segment,
+    sealed: bool,
+) -> Result<Option<[Arc<dyn DiskFile>; 2]>, StorageError> {
+    segment.cut_index_files_after(|| args.disk.sync_dir(dir).map_err(io_at("sync", dir)))?;
     let entries = segment.look(|state| state.index.entries() + state.time_index.entries());
     (sealed || entries > 0).then(|| segment.write_indexes(sealed)).transpose()
 }
@@ -249,7 +285,7 @@ fn rewrite(segment: &Segment, from: Offset) -> Result<(), StorageError> {
     let mut at = match segment.look(|state| state.locate(from.max(segment.base_offset))) {
         Located::Exact(spot) => u64::from(spot.position),
         Located::From(position) => position,
-        Located::InFile => 0,
+        Located::InFile => segment.floor_in_file(from),
         Located::PastEnd => size_bytes,
     };
     while at < size_bytes {
@@ -305,14 +341,18 @@ impl Stopped {
     }
 }
 
-/// Checks every batch of a segment and fills its state; `Some` if it ends before the file does.
-fn scan(args: &OpenLog, segment: &Segment, epochs: &mut Epochs) -> Result<Option<Stopped>, StorageError> {
+/// Checks every batch of a segment behind what is known of it; `Some` if it ends before the file does.
+fn scan(
+    args: &OpenLog,
+    segment: &Segment,
+    mut state: State,
+    epochs: &mut Epochs,
+) -> Result<Option<Stopped>, StorageError> {
     let file = segment.file()?;
     let path = segment.path(names::LOG);
     let size_bytes = file.len_bytes().map_err(io_at("measure", &path))?;
-    let mut state = State::empty(segment.base_offset);
     let look = if args.config.planted.has(Bug::TornTailAccepted) { Look::Headers } else { Look::Everything };
-    let mut walk = Walk::new(&*file, look, 0, size_bytes);
+    let mut walk = Walk::new(&*file, look, state.size_bytes, size_bytes);
     let stopped = loop {
         match walk.next() {
             Ok(None) => break None,

@@ -20,18 +20,38 @@ use crate::txn_index::{AbortedTxn, TxnIndex};
 use crate::walk::Look;
 use crate::{log, names};
 
-/// Removes producer snapshots that describe more than the log holds for sure.
+/// Removes producer snapshots behind an offset; returns the first of them. What they describe may change, so the directory
+/// is to be synced before that is vouched for.
 pub(crate) fn remove_snapshots_after(
     disk: &dyn Disk,
     dir: &Path,
     offset: Offset,
+) -> Result<Option<Offset>, StorageError> {
+    let behind: Vec<_> =
+        snapshots(disk, dir)?.into_iter().filter(|(snapshot, _)| *snapshot > offset).collect();
+    for (_, path) in &behind {
+        match disk.remove_file(path) {
+            Err(error) if is_the_files(&error) => drop(move_aside(disk, path, 0, error.to_string())?),
+            removed => removed.map_err(io_at("remove", path))?,
+        }
+    }
+    Ok(behind.first().map(|(first, _)| *first))
+}
+
+/// Removes snapshots that no start will need: of those inside of segments the newest two stay, for the newer may not be
+/// durable yet.
+pub(crate) fn remove_strays(
+    disk: &dyn Disk,
+    dir: &Path,
+    segments: &[Arc<Segment>],
 ) -> Result<(), StorageError> {
-    for (snapshot, path) in snapshots(disk, dir)? {
-        if snapshot > offset {
-            match disk.remove_file(&path) {
-                Err(error) if is_the_files(&error) => drop(move_aside(disk, &path, 0, error.to_string())?),
-                removed => removed.map_err(io_at("remove", &path))?,
-            }
+    let is_base = |offset: Offset| segments.iter().any(|segment| segment.base_offset == offset);
+    let inside = snapshots(disk, dir)?.into_iter().filter(|(offset, _)| !is_base(*offset));
+    for (_, path) in inside.rev().skip(2) {
+        match disk.remove_file(&path) {
+            // A directory in its place: nobody reads it.
+            Err(error) if is_the_files(&error) => {}
+            removed => removed.map_err(io_at("remove", &path))?,
         }
     }
     Ok(())
@@ -46,13 +66,13 @@ fn snapshots(disk: &dyn Disk, dir: &Path) -> Result<Vec<(Offset, PathBuf)>, Stor
     Ok(names.iter().filter_map(|name| snapshot(name)).collect())
 }
 
-/// The indexes of aborted transactions: believed below what was scanned, as far as they read back at all.
+/// The indexes of aborted transactions: believed up to an offset where a scan had to look, if they read back at all.
 pub(super) fn open_txn_index(
     args: &OpenLog,
     dir: &Arc<Path>,
     file_names: &[String],
     segments: &[Arc<Segment>],
-    scanned_from: Option<Offset>,
+    believed: Option<Offset>,
     replayed: &Replayed,
 ) -> Result<TxnIndex, StorageError> {
     let (txn_index, is_sound) = TxnIndex::open(&args.disk, dir, file_names)?;
@@ -66,8 +86,11 @@ pub(super) fn open_txn_index(
         txn_index.rebuild(&bases, Offset(0), &from_the_start.aborted)?;
     }
     // Also then: a snapshot knows of transactions whose first records are gone.
-    if let Some(from) = scanned_from {
-        txn_index.rebuild(&bases, from, &replayed.aborted)?;
+    if let Some(believed) = believed {
+        let first = bases.partition_point(|base| *base <= believed).saturating_sub(1);
+        let mut entries = txn_index.markers_below(bases[first], believed)?;
+        entries.extend(replayed.aborted.iter().filter(|entry| entry.last_offset >= believed));
+        txn_index.rebuild(&bases, bases[first], &entries)?;
     }
     Ok(txn_index)
 }

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 
 use super::{FaultCounts, Rng, survival};
 use crate::disk::Entry;
@@ -186,20 +186,25 @@ impl State {
 
     /// The inode of a directory.
     pub fn dir(&self, path: &Path) -> io::Result<u64> {
+        self.dir_named(text(path)?)
+    }
+
+    /// By its text: a run resolves names more often than anything else, and `Path::components` is slow.
+    fn dir_named(&self, path: &str) -> io::Result<u64> {
         let mut inode = ROOT;
-        for component in path.components() {
-            if let Component::Normal(name) = component {
-                let name = name.to_str().ok_or(io::ErrorKind::InvalidFilename)?;
-                inode = self.lookup(inode, name)?.ok_or(io::ErrorKind::NotFound)?;
-            }
+        for name in path.split('/').filter(|name| !matches!(*name, "" | ".")) {
+            inode = self.lookup(inode, name)?.ok_or(io::ErrorKind::NotFound)?;
         }
         self.dir_at(inode).map(|_| inode)
     }
 
     /// The directory that holds, or would hold, the last component of a path, and that component.
     pub fn parent(&self, path: &Path) -> io::Result<(u64, String)> {
-        let name = path.file_name().and_then(|name| name.to_str()).ok_or(io::ErrorKind::InvalidFilename)?;
-        Ok((self.dir(path.parent().unwrap_or(Path::new("")))?, name.to_owned()))
+        let (parent, name) = text(path)?.rsplit_once('/').unwrap_or(("", text(path)?));
+        match name {
+            "" | "." | ".." => Err(io::ErrorKind::InvalidFilename.into()),
+            name => Ok((self.dir_named(parent)?, name.to_owned())),
+        }
     }
 
     pub fn lookup(&self, dir: u64, name: &str) -> io::Result<Option<u64>> {
@@ -350,7 +355,16 @@ impl State {
                 Inode::File(file) => files.push((path, file.live.clone())),
             }
         }
-        files.sort();
+        files.sort_unstable_by(|(one, _), (other, _)| names(one).cmp(names(other)));
         files
     }
+}
+
+/// For an order in which `topic-0` comes before `topic-0.gone`.
+fn names(path: &Path) -> impl Iterator<Item = &[u8]> {
+    path.as_os_str().as_encoded_bytes().split(|byte| *byte == b'/')
+}
+
+fn text(path: &Path) -> io::Result<&str> {
+    path.to_str().ok_or_else(|| io::ErrorKind::InvalidFilename.into())
 }

@@ -44,7 +44,8 @@ impl LogReader {
     /// What is known to be damaged in segments that are still there: by the start, and by whoever read.
     pub fn damaged_batches(&self) -> Vec<Damage> {
         let segments = self.segments();
-        let mut damaged: Vec<Damage> = self.damage().cloned().into_iter().collect();
+        let mut damaged: Vec<Damage> =
+            self.damage().into_iter().chain(self.missing_start()).cloned().collect();
         damaged.extend(segments.iter().filter_map(|segment| segment.missing.get().cloned()));
         let known = self.rot.0.lock();
         let is_there = |base: &Offset| segments.iter().any(|segment| segment.base_offset == *base);

@@ -166,6 +166,13 @@ impl Lost {
                 everything
             }
             "recovery-point-offset-checkpoint" if harm.kind == Kind::Flipped => everything,
+            // Batches whose topic id was never written whole, and nothing says that they were ever safe: they may be those of
+            // an older topic of the name.
+            "partition.metadata"
+                if is_point_harmed && matches!(harm.kind, Kind::Truncated | Kind::Emptied) =>
+            {
+                everything
+            }
             name if name.ends_with(".log") => {
                 let base = name[..20].parse().unwrap();
                 let mut first = Lost::first_harmed(life, base, harm);

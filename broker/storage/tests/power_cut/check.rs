@@ -5,7 +5,7 @@
 //! appended there. `contiguous`: reads of any budget leave nothing out. `keys`: each has its last value. `log start`:
 //! between its checkpoint and its orders. `epochs`, `time`, `producers`, `transactions`, `from scratch`: as the batches
 //! alone say. `twice`: a second recovery, after another cut or not, changes nothing. `goes on`: a retry is known, new
-//! data takes the log end. `damage`: a cut is never called one. `rot`: see there.
+//! data takes the log end. `damage`: a cut is never called one. `rot`, `holes`: see there.
 
 use std::path::Path;
 
@@ -16,6 +16,7 @@ use logspine_storage::planted::Planted;
 use logspine_storage::sim_disk::{FaultCounts, Op, Replay, Rng, SimDisk};
 use logspine_storage::{Disk, Log, LogConfig};
 
+use crate::holes;
 use crate::model::{Event, Model};
 use crate::reads::{self, Found, look};
 use crate::replayed;
@@ -110,6 +111,7 @@ impl Cut<'_> {
         }
         let rotten = match random % 4 {
             0 => rot::one_bit(disk, config, model.incarnation, &found, random)?,
+            1 if !workload::is_compacted(*seed) => holes::one(disk, config, model.incarnation, random)?,
             _ => FaultCounts::default(),
         };
         self.again(&found, random)?;

@@ -10,6 +10,7 @@
 mod support;
 
 mod check;
+mod holes;
 mod model;
 mod reads;
 mod replayed;
@@ -78,22 +79,29 @@ fn every_seed_that_ever_failed_passes() {
 
 #[test]
 fn each_planted_bug_is_caught_from_its_recorded_seed() {
-    for (bug, seed, promise) in CAUGHT {
-        let caught =
-            run(seed, Planted::bug(bug)).expect_err(&format!("{bug:?} is not caught by seed {seed}"));
-        let promise_broken = format!("LOGSPINE_SEED={seed}: {promise}: ");
-        assert!(caught.starts_with(&promise_broken), "{bug:?} breaks another promise: {caught}");
-        run(seed, Planted::default()).unwrap_or_else(|error| panic!("without {bug:?}: {error}"));
-    }
+    let wrong: Vec<String> = CAUGHT.into_iter().filter_map(|caught| shows(caught).err()).collect();
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
     let missing = Bug::ALL.iter().find(|bug| !CAUGHT.iter().any(|(caught, ..)| caught == *bug));
     assert_eq!(missing, None, "a planted bug without a seed");
     println!("FIGURE planted bugs caught: {}", Bug::ALL.len());
 }
 
+/// Whether a seed shows a bug by this promise, and nothing without it.
+fn shows((bug, seed, promise): (Bug, u64, &str)) -> Result<(), String> {
+    let Err(words) = run(seed, Planted::bug(bug)) else {
+        return Err(format!("{bug:?} is not caught by seed {seed}"));
+    };
+    if !words.starts_with(&format!("LOGSPINE_SEED={seed}: {promise}: ")) {
+        return Err(format!("{bug:?} breaks another promise: {words}"));
+    }
+    run(seed, Planted::default()).map(drop).map_err(|error| format!("without {bug:?}: {error}"))
+}
+
 #[test]
 #[ignore = "prints the table of seeds.rs; run it when the workload changes"]
 fn find_seeds_of_planted_bugs() {
-    for bug in Bug::ALL {
+    let only = std::env::var("LOGSPINE_BUG").unwrap_or_default();
+    for bug in Bug::ALL.into_iter().filter(|bug| format!("{bug:?}").contains(&only)) {
         let mut promises = std::collections::BTreeSet::new();
         for seed in FAILED.iter().map(|(seed, _)| *seed).chain(0..1_000) {
             let Err(words) = run(seed, Planted::bug(bug)) else { continue };

@@ -7,7 +7,7 @@
 use logspine_storage::planted::Bug;
 
 /// Each found a mistake, in the log unless the checker is named.
-pub const FAILED: [(u64, &str); 40] = [
+pub const FAILED: [(u64, &str); 42] = [
     (8, "names lost in any order around retention, a roll or a first flush"),
     (30, "names lost in any order around retention, a roll or a first flush"),
     (194, "names lost in any order around retention, a roll or a first flush"),
@@ -54,21 +54,28 @@ pub const FAILED: [(u64, &str); 40] = [
     (1_795_677_904, "as 1795675331, with a sync that failed"),
     (1_795_643_477, "the checker: a truncation that took back the marker of what compaction had dropped"),
     (1_795_650_000_011_128, "the checker: a truncation that was never synced before the process died"),
+    (
+        1_797_557_401,
+        "a tail that half a truncation had cut off came back behind the first flush of the next start",
+    ),
+    (1_797_548_744, "a resume point came back over index files that a start had begun to write anew"),
 ];
 
 /// Seeds that show each bug; found by `find_seeds_of_planted_bugs`.
-pub const CAUGHT: [(Bug, u64, &str); 29] = [
+pub const CAUGHT: [(Bug, u64, &str); 31] = [
     (Bug::SyncForgottenAtRoll, 8, "acknowledged"),
     (Bug::DirectoryNotSynced, 8, "acknowledged"),
     (Bug::CheckpointBeforeData, 194, "damage"),
     (Bug::FailedSyncRetried, 30, "acknowledged"),
     (Bug::DurableEndMovedInBeginFlush, 8, "acknowledged"),
-    (Bug::IndexTrustedAfterCrash, 1_038, "from scratch"),
+    (Bug::IndexTrustedAfterCrash, 8, "contiguous"),
+    (Bug::ScanBeginsTooLate, 227, "time"),
+    (Bug::HolePassedOver, 3, "holes"),
     (Bug::SnapshotNewerThanLog, 8, "producers"),
     (Bug::TruncationNotSynced, 194, "invented"),
     (Bug::RecoveryPointNotLowered, 194, "damage"),
     (Bug::FlushForgetsTruncation, 6, "reused"),
-    (Bug::EpochsBehindData, 35, "contiguous"),
+    (Bug::EpochsBehindData, 1, "contiguous"),
     (Bug::LogStartLost, 30, "log start"),
     (Bug::TornTailAccepted, 11, "rot"),
     (Bug::TailNotRewritten, 30, "acknowledged"),
@@ -76,15 +83,15 @@ pub const CAUGHT: [(Bug, u64, &str); 29] = [
     (Bug::IndexGoneBeforeLog, 1_795_640_000_001_549, "transactions"),
     (Bug::JumpToNextSegment, 8, "contiguous"),
     (Bug::DeletedTopicRemembered, 194, "contiguous"),
-    (Bug::HalfTruncation, 74, "reused"),
+    (Bug::HalfTruncation, 227, "reused"),
     (Bug::TruncationIntoGap, 421, "reused"),
     (Bug::NobodysServed, 118, "invented"),
     (Bug::TopicIdNotSynced, 2, "acknowledged"),
-    (Bug::RecoveredNotSynced, 2, "acknowledged"),
+    (Bug::RecoveredNotSynced, 30, "acknowledged"),
     (Bug::RecoveredNotSynced, 1, "twice"),
     (Bug::SwapOverTruncation, 2_253, "keys"),
     (Bug::CleanedNotSynced, 346, "acknowledged"),
-    (Bug::SwapNotSynced, 1_380, "acknowledged"),
+    (Bug::SwapNotSynced, 421, "log start"),
     (Bug::AbortedTxnsKept, 1_221, "transactions"),
     (Bug::SealedFlushCountsAll, 6, "acknowledged"),
 ];

@@ -44,6 +44,7 @@ pub fn config(seed: u64, planted: Planted) -> LogConfig {
         delete_retention_ms: compaction::DELETE_RETENTION_MS,
         cleanup_policy: CleanupPolicy { delete: true, compact },
         is_flushed_after_open: seed % 2 == 1,
+        resume_interval_bytes: 250,
         planted,
         ..LogConfig::default()
     }

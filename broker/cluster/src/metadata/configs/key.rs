@@ -103,6 +103,9 @@ pub struct ConfigKey {
     pub status: Status,
     /// For a broker key: may AlterConfigs change it while the broker runs. Topic keys always may.
     pub dynamic: bool,
+    /// For a broker key: one value for the whole cluster. A broker's own setting and its file do not count, except that
+    /// the file of the first controller gives the cluster its setting.
+    pub cluster_wide: bool,
     /// For a topic key: the broker keys that give its default, strongest first.
     pub synonyms: &'static [Synonym],
     pub difference: Option<Difference>,
@@ -119,11 +122,27 @@ impl ConfigKey {
         status: Status,
         doc: &'static str,
     ) -> Self {
-        Self { name, kind, default, allowed, status, dynamic: false, synonyms: &[], difference: None, doc }
+        Self {
+            name,
+            kind,
+            default,
+            allowed,
+            status,
+            dynamic: false,
+            cluster_wide: false,
+            synonyms: &[],
+            difference: None,
+            doc,
+        }
     }
 
     pub const fn dynamic(mut self) -> Self {
         self.dynamic = true;
+        self
+    }
+
+    pub const fn cluster_wide(mut self) -> Self {
+        self.cluster_wide = true;
         self
     }
 

@@ -12,6 +12,7 @@ mod reference;
 mod resolve;
 #[cfg(test)]
 mod tests;
+mod throttled_replicas;
 mod topic_config;
 mod topic_keys;
 mod validate;
@@ -24,6 +25,7 @@ pub use reference::reference_markdown;
 pub use resolve::{
     ConfigSource, Layers, Resolved, SynonymValue, broker_number, resolve_broker, resolve_topic,
 };
+pub use throttled_replicas::ThrottledReplicas;
 pub use topic_config::{CleanupPolicy, CompressionType, TimestampType, TopicConfig};
 pub use topic_keys::TOPIC_KEYS;
 pub use validate::{

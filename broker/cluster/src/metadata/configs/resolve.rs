@@ -52,6 +52,8 @@ pub struct Layers<'a> {
     pub cluster: &'a ConfigMap,
     /// `server.properties` and the command line.
     pub file: &'a ConfigMap,
+    /// How many replicas the partitions of the topic have; without a topic, how many brokers there are.
+    pub replicas: usize,
 }
 
 impl Layers<'_> {
@@ -62,16 +64,32 @@ impl Layers<'_> {
             (self.cluster, ConfigSource::DynamicDefaultBrokerConfig),
             (self.file, ConfigSource::StaticBrokerConfig),
         ];
-        let set = layers.into_iter().filter_map(|(layer, source)| {
+        let row = broker_key(name);
+        // What all brokers must agree on is not looked up where each has its own.
+        let is_own = |source| source != ConfigSource::DynamicDefaultBrokerConfig;
+        let is_heard = |source| !(is_own(source) && row.is_some_and(|row| row.cluster_wide));
+        let layers = layers.into_iter().filter(|(_, source)| is_heard(*source));
+        let set = layers.filter_map(|(layer, source)| {
             layer.get(name).map(|value| SynonymValue { name, value: value.clone(), source })
         });
-        let default = broker_key(name).and_then(|row| row.default);
+        let default = default_by_size(name, self.replicas).or(row.and_then(|row| row.default));
         let default = default.map(|value| SynonymValue {
             name,
             value: value.to_owned(),
             source: ConfigSource::DefaultConfig,
         });
         set.chain(default).collect()
+    }
+}
+
+/// Defaults that follow the size of the cluster (docs/decisions/0031): a record that three brokers could hold is on
+/// two of them before it is acknowledged.
+fn default_by_size(name: &str, replicas: usize) -> Option<&'static str> {
+    match (name, replicas) {
+        ("default.replication.factor", 2) => Some("2"),
+        ("default.replication.factor", 3..) => Some("3"),
+        ("min.insync.replicas", 3..) => Some("2"),
+        _ => None,
     }
 }
 

@@ -121,7 +121,7 @@ fn settings_that_contradict_each_other_are_refused() {
 fn the_strongest_layer_wins_and_all_are_listed() {
     let (topic, broker) = (map(&[("retention.ms", "1")]), map(&[("log.retention.ms", "2")]));
     let (cluster, file) = (map(&[("log.retention.ms", "3")]), map(&[("log.retention.hours", "4")]));
-    let layers = Layers { topic: &topic, broker: &broker, cluster: &cluster, file: &file };
+    let layers = Layers { topic: &topic, broker: &broker, cluster: &cluster, file: &file, replicas: 1 };
     let resolved = resolve_topic(topic_key("retention.ms").unwrap(), &layers);
     assert_eq!((resolved.value.as_deref(), resolved.source), (Some("1"), ConfigSource::DynamicTopicConfig));
     let listed: Vec<_> =
@@ -142,7 +142,8 @@ fn the_strongest_layer_wins_and_all_are_listed() {
 fn hours_become_milliseconds_and_a_finer_unit_beats_a_coarser_one() {
     let none = ConfigMap::new();
     let retention = |file: &ConfigMap| {
-        TopicConfig::resolve(&Layers { topic: &none, broker: &none, cluster: &none, file }).retention_ms
+        TopicConfig::resolve(&Layers { topic: &none, broker: &none, cluster: &none, file, replicas: 1 })
+            .retention_ms
     };
     assert_eq!(retention(&none), 604_800_000);
     assert_eq!(retention(&map(&[("log.retention.hours", "2")])), 7_200_000);
@@ -153,10 +154,25 @@ fn hours_become_milliseconds_and_a_finer_unit_beats_a_coarser_one() {
 #[test]
 fn a_value_that_does_not_parse_falls_back_to_the_default() {
     let (none, topic) = (ConfigMap::new(), map(&[("segment.bytes", "many")]));
-    let layers = Layers { topic: &topic, broker: &none, cluster: &none, file: &none };
+    let layers = Layers { topic: &topic, broker: &none, cluster: &none, file: &none, replicas: 1 };
     let config = TopicConfig::resolve(&layers);
     assert_eq!(config.segment_bytes, 1 << 30);
     assert_eq!(config.flush_messages, 1, "durable by default");
+}
+
+#[test]
+fn defaults_follow_the_number_of_replicas_and_what_must_be_agreed_on_is_read_in_one_place() {
+    let (none, set) = (ConfigMap::new(), map(&[("min.insync.replicas", "7")]));
+    let min_isr =
+        |layers: &Layers<'_>| resolve_topic(topic_key("min.insync.replicas").unwrap(), layers).value;
+    let layers = Layers { topic: &none, broker: &none, cluster: &none, file: &none, replicas: 0 };
+    let of_size = |replicas| min_isr(&Layers { replicas, ..layers }).unwrap();
+    assert_eq!([1, 2, 3, 5].map(of_size), ["1", "1", "2", "2"]);
+    let factor = |replicas| broker_number("default.replication.factor", &Layers { replicas, ..layers });
+    assert_eq!([1, 2, 3, 5].map(factor), [Some(1), Some(2), Some(3), Some(3)]);
+    let own = Layers { broker: &set, file: &set, ..layers };
+    assert_eq!(min_isr(&own).as_deref(), Some("1"), "one broker's word is not the cluster's");
+    assert_eq!(min_isr(&Layers { cluster: &set, ..layers }).as_deref(), Some("7"));
 }
 
 #[test]

@@ -5,7 +5,7 @@
 //! never a reason to stop.
 
 use super::resolve::{Layers, resolve_topic};
-use super::topic_key;
+use super::{ThrottledReplicas, topic_key};
 
 /// Whether a record bears its producer's time or that of its append.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,7 +47,9 @@ pub struct TopicConfig {
     pub flush_messages: i64,
     /// The largest value: no record is synced for its age.
     pub flush_ms: i64,
+    pub follower_throttled: ThrottledReplicas,
     pub index_interval_bytes: i32,
+    pub leader_throttled: ThrottledReplicas,
     pub max_compaction_lag_ms: i64,
     pub max_message_bytes: i32,
     pub message_timestamp_after_max_ms: i64,
@@ -82,7 +84,9 @@ impl TopicConfig {
             file_delete_delay_ms: number("file.delete.delay.ms", layers),
             flush_messages: number("flush.messages", layers),
             flush_ms: number("flush.ms", layers),
+            follower_throttled: throttled("follower.replication.throttled.replicas", layers),
             index_interval_bytes: number("index.interval.bytes", layers),
+            leader_throttled: throttled("leader.replication.throttled.replicas", layers),
             max_compaction_lag_ms: number("max.compaction.lag.ms", layers),
             max_message_bytes: number("max.message.bytes", layers),
             message_timestamp_after_max_ms: number("message.timestamp.after.max.ms", layers),
@@ -122,6 +126,10 @@ fn compression_type(layers: &Layers<'_>) -> CompressionType {
         "zstd" => CompressionType::Zstd { level: number("compression.zstd.level", layers) },
         _ => CompressionType::Producer,
     }
+}
+
+fn throttled(name: &str, layers: &Layers<'_>) -> ThrottledReplicas {
+    ThrottledReplicas::parse(&text(name, layers)).unwrap_or(ThrottledReplicas::Listed(Vec::new()))
 }
 
 fn text(name: &str, layers: &Layers<'_>) -> String {

@@ -9,8 +9,6 @@ const LONG_MAX: &str = "9223372036854775807";
 
 const NO_TIERING: &str = "there is no remote storage; every record stays on the broker's own disk";
 const ONE_LZ4_LEVEL: &str = "the lz4 encoder here has one level, a fast one; readers see no difference";
-const NO_REASSIGNMENT: &str =
-    "brokers do not copy partitions to each other yet, so there is nothing to throttle";
 
 const fn same(name: &'static str) -> Synonym {
     Synonym { name, unit: Unit::Same }
@@ -122,8 +120,8 @@ pub const TOPIC_KEYS: &[ConfigKey] = &[
         List,
         "",
         ThrottledReplicas,
-        Refused(NO_REASSIGNMENT),
-        "Replicas whose follower side is throttled.",
+        Honoured,
+        "Replicas that their brokers copy no faster than follower.replication.throttled.rate, until they are in sync.",
     ),
     row(
         "index.interval.bytes",
@@ -139,8 +137,8 @@ pub const TOPIC_KEYS: &[ConfigKey] = &[
         List,
         "",
         ThrottledReplicas,
-        Refused(NO_REASSIGNMENT),
-        "Replicas whose leader side is throttled.",
+        Honoured,
+        "Replicas from which followers copy no faster than leader.replication.throttled.rate, until they are in sync.",
     ),
     row(
         "local.retention.bytes",
@@ -244,7 +242,8 @@ pub const TOPIC_KEYS: &[ConfigKey] = &[
         Honoured,
         "Replicas that must be in sync before acks=all is accepted.",
     )
-    .synonyms(&[same("min.insync.replicas")]),
+    .synonyms(&[same("min.insync.replicas")])
+    .differs(Some("1"), "2 where the topic has three replicas, if nobody sets it; see decision 0031"),
     row(
         "preallocate",
         Boolean,
@@ -344,7 +343,7 @@ pub const TOPIC_KEYS: &[ConfigKey] = &[
         Boolean,
         "false",
         Any,
-        Accepted("every partition has one replica; a leader outside of the in-sync set is never elected"),
+        Honoured,
         "Whether a replica outside of the in-sync set may lead when no other is left, losing records.",
     )
     .synonyms(&[same("unclean.leader.election.enable")]),

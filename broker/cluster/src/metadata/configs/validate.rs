@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use thiserror::Error;
 
 use super::key::{Allowed, ConfigKey, ConfigType, Status};
-use super::{ConfigMap, broker_key, topic_key};
+use super::{ConfigMap, ThrottledReplicas, broker_key, topic_key};
 
 /// Why a setting is refused. The wire's code is always INVALID_CONFIG.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -119,7 +119,7 @@ fn check_allowed(key: &ConfigKey, value: &str) -> Result<(), String> {
             Ok(-1 | 1..=9) => Ok(()),
             _ => Err("Value must be between 1 and 9 or equal to -1".to_owned()),
         },
-        Allowed::ThrottledReplicas if throttled_replicas(value) => Ok(()),
+        Allowed::ThrottledReplicas if ThrottledReplicas::parse(value).is_some() => Ok(()),
         Allowed::ThrottledReplicas => {
             Err("must be the literal '*' or a list of replicas in the following format: \
              [partitionId]:[brokerId],[partitionId]:[brokerId],..."
@@ -153,12 +153,4 @@ fn list_of(name: &str, value: &str, words: &[&str]) -> Result<(), String> {
         }
     }
     Ok(())
-}
-
-fn throttled_replicas(value: &str) -> bool {
-    let pair = |text: &str| {
-        text.split_once(':')
-            .is_some_and(|(p, b)| p.trim().parse::<u32>().is_ok() && b.trim().parse::<u32>().is_ok())
-    };
-    value.is_empty() || value == "*" || value.split(',').all(pair)
 }

@@ -15,6 +15,7 @@ fn wanted(partition: i32, fetch_offset: i64) -> Wanted {
         bytes_max: 1 << 20,
         current_leader_epoch: -1,
         last_fetched_epoch: -1,
+        log_start_offset: -1,
     }
 }
 
@@ -27,6 +28,8 @@ fn nothing_new(high_watermark: i64) -> PartitionRead {
         slice: None,
         aborted: Vec::new(),
         diverging: None,
+        current_leader: None,
+        preferred: None,
     }
 }
 

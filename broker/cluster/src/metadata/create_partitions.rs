@@ -1,15 +1,16 @@
 //! More partitions for an existing topic; never fewer. Kafka: `ReplicationControlManager.createPartitions`.
 
-use logspine_protocol::types::BrokerId;
+use logspine_protocol::types::{BrokerId, PartitionIndex};
 
 use super::create_topics::{
-    PARTITIONS_PER_REQUEST_MAX, check_assignment, partition_records, repeated, within_bound,
+    PARTITIONS_PER_REQUEST_MAX, check_assignment, check_is_led, partition_records, repeated, within_bound,
 };
 use super::image::{MetadataImage, Topic};
 use super::machine::Decision;
+use super::outcome::{Outcome, RequestError, RequestErrorCode};
 use super::placement;
 use super::record::MetadataRecord;
-use super::request::{NewPartitions, Outcome, RequestError, RequestErrorCode};
+use super::request::NewPartitions;
 
 pub(super) fn create(image: &MetadataImage, topics: Vec<NewPartitions>, validate_only: bool) -> Decision {
     let mut records = Vec::new();
@@ -50,8 +51,8 @@ fn plan(
     }
     let additional = within_bound(i64::from(wanted.count - current), left)?;
     let replicas = match &wanted.assignments {
-        Some(assignments) => manual(image, topic, additional, assignments)?,
-        None => automatic(image, topic, current, additional)?,
+        Some(assignments) => manual(image, topic, (current, additional), assignments)?,
+        None => automatic(image, topic, additional)?,
     };
     Ok(partition_records(image, topic.topic_id, current, replicas).collect())
 }
@@ -59,7 +60,7 @@ fn plan(
 fn manual(
     image: &MetadataImage,
     topic: &Topic,
-    additional: i32,
+    (first, additional): (i32, i32),
     assignments: &[Vec<BrokerId>],
 ) -> Result<Vec<Vec<BrokerId>>, RequestError> {
     if i64::try_from(assignments.len()) != Ok(i64::from(additional)) {
@@ -69,8 +70,9 @@ fn manual(
         );
         return Err(RequestError::new(RequestErrorCode::InvalidReplicaAssignment, message));
     }
-    for replicas in assignments {
+    for (index, replicas) in (first..).map(PartitionIndex).zip(assignments) {
         check_assignment(image, replicas, Some(topic.replication_factor()))?;
+        check_is_led(image, index, replicas)?;
     }
     Ok(assignments.to_vec())
 }
@@ -78,11 +80,10 @@ fn manual(
 fn automatic(
     image: &MetadataImage,
     topic: &Topic,
-    current: i32,
     additional: i32,
 ) -> Result<Vec<Vec<BrokerId>>, RequestError> {
     let factor = i16::try_from(topic.replication_factor()).expect("one replica per broker");
-    placement::place(image, topic.topic_id, current, additional, factor).map_err(|why| {
+    placement::place(image, topic.topic_id, topic.partitions.values(), additional, factor).map_err(|why| {
         let message = format!("Unable to replicate the partition {factor} time(s): {why}");
         RequestError::new(RequestErrorCode::InvalidReplicationFactor, message)
     })

@@ -1,0 +1,21 @@
+//! UnregisterBroker, v0: forgets a broker that is gone for good.
+
+use logspine_cluster::metadata::Request;
+use logspine_protocol::messages::unregister_broker::{UnregisterBrokerRequest, UnregisterBrokerResponse};
+use logspine_protocol::types::BrokerId;
+
+use super::{RequestContext, metadata_errors};
+
+pub async fn handle(
+    context: &RequestContext,
+    request: UnregisterBrokerRequest,
+) -> UnregisterBrokerResponse<'static> {
+    let change = Request::UnregisterBroker { broker_id: BrokerId(request.broker_id) };
+    let refusal = context.broker.metadata.propose(change).await.err();
+    let refusal = refusal.map(|error| metadata_errors::of_propose(&error));
+    UnregisterBrokerResponse {
+        error_code: refusal.as_ref().map_or(0, |(code, _)| code.code()),
+        error_message: refusal.map(|(_, message)| message.into()),
+        ..UnregisterBrokerResponse::default()
+    }
+}
