@@ -69,8 +69,10 @@ spec:
                     self.all(k, !(k in ['node.id', 'broker.id', 'process.roles', 'cluster.id',
                     'listeners', 'advertised.listeners', 'listener.security.protocol.map',
                     'inter.broker.listener.name', 'log.dir', 'log.dirs', 'metadata.log.dir', 'admin.listeners']))
-                - message: controller.* and zookeeper.* belong to the operator
-                  rule: self.all(k, !k.startsWith('controller.') && !k.startsWith('zookeeper.'))
+                - message: controller.*, zookeeper.* and config.providers.* belong to the operator
+                  rule: >-
+                    self.all(k, !k.startsWith('controller.') && !k.startsWith('zookeeper.') &&
+                    !k.startsWith('config.providers'))
                 - message: >-
                     ssl.*, sasl.*, security.*, listener.name.* and authorizer.class.name are not
                     supported yet, and ignoring them would weaken security
@@ -106,8 +108,13 @@ spec:
                       minLength: 1
                       pattern: ^[a-z][a-z0-9]*$
                       type: string
+                      x-kubernetes-validations:
+                      - message: the names admin and controller belong to the brokers' own ports
+                        rule: "!(self in ['admin', 'controller'])"
                     nodePort:
-                      description: The node's port; Kubernetes chooses one when absent.
+                      description: >-
+                        The node's port of the first broker; the others count on from it as their ids
+                        do. Kubernetes chooses when absent.
                       format: int32
                       maximum: 65535.0
                       minimum: 1.0
@@ -120,8 +127,10 @@ spec:
                       minimum: 1024.0
                       type: integer
                       x-kubernetes-validations:
-                      - message: port 9644 is the brokers' admin port
-                        rule: self != 9644
+                      - message: port 9644 is the brokers' admin port, and 9645 belongs to their controllers
+                        rule: self != 9644 && self != 9645
+                      - message: "a listener's port cannot be changed: clients find the brokers by it; add another listener instead"
+                        rule: self == oldSelf
                     type:
                       description: "`internal`: pods of this Kubernetes cluster. `nodePort`: clients outside, by a port of the node."
                       enum:
@@ -151,7 +160,9 @@ spec:
                 description: True stops all writing; reading and status go on.
                 type: boolean
               pools:
-                description: Groups of brokers. Exactly one for now.
+                description: >-
+                  Groups of brokers, in all one broker or at least three. From three on each
+                  topic has three replicas by default.
                 items:
                   description: Brokers of one kind.
                   properties:
@@ -552,6 +563,18 @@ spec:
                       x-kubernetes-validations:
                       - message: annotations under logspine.dev/ belong to the operator
                         rule: self.all(k, !k.startsWith('logspine.dev/'))
+                    firstId:
+                      default: 0
+                      description: |-
+                        Kafka's `node.id` of the first broker; the others count on from it. Each pool needs a range of its own: a second
+                        one may begin at 100.
+                      format: int32
+                      maximum: 1000000.0
+                      minimum: 0.0
+                      type: integer
+                      x-kubernetes-validations:
+                      - message: "firstId cannot be changed: each id belongs to a volume"
+                        rule: self == oldSelf
                     imagePullSecrets:
                       description: Names of the Secrets that hold registry credentials.
                       items:
@@ -593,14 +616,14 @@ spec:
                       type: string
                     replicas:
                       default: 1
-                      description: Number of brokers. More than one is refused until brokers replicate.
+                      description: Number of brokers. It can grow; taking brokers away is not supported yet.
                       format: int32
                       maximum: 1000.0
                       minimum: 1.0
                       type: integer
                       x-kubernetes-validations:
-                      - message: "replicas must be 1: brokers do not replicate yet, so a second broker would not protect any data"
-                        rule: self == 1
+                      - message: "replicas cannot be lowered: a broker must be drained before it goes, and that is not supported yet"
+                        rule: self >= oldSelf
                     resources:
                       description: CPU and memory of the broker's container.
                       properties:
@@ -640,7 +663,7 @@ spec:
                       - size
                       type: object
                       x-kubernetes-validations:
-                      - message: "storage cannot be changed after creation: growing volumes is not supported yet"
+                      - message: "storage cannot be changed after creation: a volume never shrinks, and growing one is not supported yet"
                         rule: self == oldSelf
                     terminationGracePeriodSeconds:
                       default: 60
@@ -669,9 +692,9 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                     topologySpreadConstraints:
-                      description: >-
-                        How brokers spread over zones and nodes. Without a labelSelector the pool's own
-                        pods are meant.
+                      description: |-
+                        How brokers spread over zones and nodes; evenly over both, as far as possible, when absent. Without a labelSelector
+                        the pool's own pods are meant.
                       items:
                         properties:
                           labelSelector:
@@ -734,10 +757,28 @@ spec:
                 - name
                 x-kubernetes-list-type: map
                 x-kubernetes-validations:
-                - message: "exactly one pool is supported: brokers do not replicate yet"
-                  rule: self.size() == 1
-                - message: "a pool cannot be removed or renamed: its volumes hold the only copy of the data"
+                - message: "two brokers cannot do without each other: one broker or at least three are needed"
+                  rule: "!(self.size() == 1 && self[0].replicas == 2) && !(self.size() == 2 && self.all(pool, pool.replicas == 1))"
+                - message: "two pools would share broker ids: give each a firstId with room behind it, such as 0 and 100"
+                  rule: >-
+                    self.all(a, self.exists_one(b, a.firstId < b.firstId + b.replicas && b.firstId
+                    < a.firstId + a.replicas))
+                - message: "a pool cannot be removed or renamed: its volumes hold data"
                   rule: oldSelf.all(old, self.exists(new, new.name == old.name))
+                - message: the firstId of a new pool must be above those of the others
+                  rule: >-
+                    self.all(new, oldSelf.exists(old, old.name == new.name) || oldSelf.all(old,
+                    old.firstId < new.firstId))
+              rollout:
+                description: How brokers are restarted.
+                nullable: true
+                properties:
+                  acceptUnavailable:
+                    description: |-
+                      Restart brokers although topics with too few replicas are unavailable meanwhile. Without it such a topic holds the
+                      restarts up, and the status names it.
+                    type: boolean
+                type: object
             required:
             - image
             - pools
@@ -807,6 +848,10 @@ spec:
                     pvc:
                       description: Its volume claim.
                       type: string
+                    rack:
+                      description: "Where it runs, as replicas are spread: the node's zone."
+                      nullable: true
+                      type: string
                     replicas:
                       description: Replicas that it holds.
                       format: int32
@@ -824,6 +869,7 @@ spec:
                       - failing
                       - starting
                       - recovering
+                      - catchingUp
                       - running
                       - stopping
                       - unreachable
@@ -954,6 +1000,15 @@ spec:
                 description: Version of the brokers, as they report it.
                 nullable: true
                 type: string
+              voters:
+                description: >-
+                  Ids of the brokers that are to vote in the metadata quorum; empty with a single
+                  broker.
+                items:
+                  format: int32
+                  type: integer
+                type: array
+                x-kubernetes-list-type: set
             type: object
         required:
         - spec

@@ -118,7 +118,9 @@ spec:
                 - recreate
                 type: string
               replicationFactor:
-                description: Copies of each partition; the brokers' default when absent.
+                description: |-
+                  Copies of each partition. When absent, at least as many as the Cluster's default, which grows with it. A change moves
+                  replicas while clients go on.
                 format: int32
                 maximum: 100.0
                 minimum: 1.0
@@ -145,8 +147,6 @@ spec:
             x-kubernetes-validations:
             - message: "topicName cannot be changed: a topic cannot be renamed"
               rule: has(self.topicName) == has(oldSelf.topicName)
-            - message: "replicationFactor cannot be changed: reassignment is not supported yet"
-              rule: "!has(oldSelf.replicationFactor) || (has(self.replicationFactor) && self.replicationFactor == oldSelf.replicationFactor)"
             - message: "min.insync.replicas must not exceed replicationFactor: no acks=all produce could succeed"
               rule: "!has(self.replicationFactor) || !has(self.config) || !('min.insync.replicas' in self.config) || '%s'.format([self.config['min.insync.replicas']]) == 'null' || !self.config['min.insync.replicas'].matches('^[0-9]{1,9}$') || int(self.config['min.insync.replicas']) <= self.replicationFactor"
           status:
@@ -247,6 +247,22 @@ spec:
                 format: int32
                 nullable: true
                 type: integer
+              reassignment:
+                description: How far a change of the replication factor is.
+                nullable: true
+                properties:
+                  partitionsLeft:
+                    description: Partitions that do not have them yet.
+                    format: int32
+                    type: integer
+                  replicationFactor:
+                    description: Copies of each partition when it is done.
+                    format: int32
+                    type: integer
+                required:
+                - partitionsLeft
+                - replicationFactor
+                type: object
               replicationFactor:
                 description: Replication factor, as observed.
                 format: int32

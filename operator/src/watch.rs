@@ -14,6 +14,7 @@ use futures::{Stream, StreamExt};
 use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, Pod, Service, ServiceAccount};
+use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use kube::runtime::controller::{Action, Config};
 use kube::runtime::reflector::{ObjectRef, Store};
@@ -94,6 +95,7 @@ fn run_clusters(
         .owns(scope.api::<Service>(&client), ours.clone())
         .owns(scope.api::<ServiceAccount>(&client), ours.clone())
         .owns(scope.api::<PodDisruptionBudget>(&client), ours.clone())
+        .owns(scope.api::<NetworkPolicy>(&client), ours.clone())
         .watches(scope.api::<Pod>(&client), ours, |pod| {
             let cluster = pod.labels().get(labels::CLUSTER)?.clone();
             Some(ObjectRef::new(&cluster).within(&pod.namespace()?))
@@ -146,16 +148,18 @@ struct Seen {
     uid: Option<String>,
     paused: bool,
     available: bool,
+    brokers: i32,
 }
 
 impl News {
-    /// Whether the Cluster is new, gone for another, paused or available otherwise than before.
+    /// Whether the Cluster is new, gone for another, paused, available or large otherwise than before.
     fn concerns_topics(&self, cluster: &Cluster) -> bool {
         let available = cluster
             .status
             .as_ref()
             .is_some_and(|status| conditions::is_true(&status.conditions, "Available"));
-        let seen = Seen { uid: cluster.uid(), paused: cluster.spec.paused, available };
+        let brokers = cluster.spec.pools.iter().map(|pool| pool.replicas).sum();
+        let seen = Seen { uid: cluster.uid(), paused: cluster.spec.paused, available, brokers };
         let key = (cluster.namespace(), cluster.name_any());
         let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let is_new = last.get(&key) != Some(&seen);

@@ -81,7 +81,6 @@ spec:
   publishNotReadyAddresses: true
   selector:
     logspine.dev/cluster: events
-    logspine.dev/pool: main
 ---
 apiVersion: v1
 kind: Service
@@ -107,7 +106,6 @@ spec:
     targetPort: 9092
   selector:
     logspine.dev/cluster: events
-    logspine.dev/pool: main
   type: ClusterIP
 ---
 apiVersion: v1
@@ -137,7 +135,6 @@ spec:
   publishNotReadyAddresses: true
   selector:
     logspine.dev/cluster: events
-    logspine.dev/pool: main
     statefulset.kubernetes.io/pod-name: events-main-0
   type: NodePort
 ---
@@ -162,7 +159,6 @@ spec:
   selector:
     matchLabels:
       logspine.dev/cluster: events
-      logspine.dev/pool: main
   unhealthyPodEvictionPolicy: AlwaysAllow
 ---
 apiVersion: apps/v1

@@ -75,7 +75,6 @@ spec:
   publishNotReadyAddresses: true
   selector:
     logspine.dev/cluster: events
-    logspine.dev/pool: main
 ---
 apiVersion: v1
 kind: Service
@@ -101,7 +100,6 @@ spec:
     targetPort: 9092
   selector:
     logspine.dev/cluster: events
-    logspine.dev/pool: main
   type: ClusterIP
 ---
 apiVersion: policy/v1
@@ -125,7 +123,6 @@ spec:
   selector:
     matchLabels:
       logspine.dev/cluster: events
-      logspine.dev/pool: main
   unhealthyPodEvictionPolicy: AlwaysAllow
 ---
 apiVersion: apps/v1

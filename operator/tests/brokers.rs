@@ -112,7 +112,8 @@ async fn a_real_broker_takes_the_operators_file_and_does_what_it_is_asked() {
 
     let admin = wire::factory()(&broker.bootstrap);
     let cluster = admin.cluster().await.unwrap();
-    assert_eq!((cluster.cluster_id.as_str(), cluster.brokers.as_slice()), (CLUSTER_ID, &[0][..]));
+    let ids: Vec<i32> = cluster.brokers.iter().map(|broker| broker.id).collect();
+    assert_eq!((cluster.cluster_id.as_str(), ids.as_slice()), (CLUSTER_ID, &[0][..]));
     assert_eq!(admin.describe_topic("orders").await.unwrap(), None);
 
     let config = BTreeMap::from([("retention.ms".to_owned(), "1000000".to_owned())]);
@@ -122,7 +123,9 @@ async fn a_real_broker_takes_the_operators_file_and_does_what_it_is_asked() {
     assert!(matches!(again, AdminError::Refused { code, .. } if code == "TOPIC_ALREADY_EXISTS"));
     let topic = admin.describe_topic("orders").await.unwrap().unwrap();
     assert_eq!((topic.id.len(), topic.partitions.len()), (22, 2));
-    assert_eq!((topic.partitions[0].leader, topic.partitions[0].in_sync), (Some(0), 1));
+    assert_eq!((topic.partitions[0].leader, topic.partitions[0].in_sync.as_slice()), (Some(0), &[0][..]));
+    let placements = admin.placements(Some(&["orders", "none"])).await.unwrap();
+    assert_eq!((placements.len(), placements[0].min_in_sync, placements[0].partitions.len()), (1, 1, 2));
     let retention = &topic.config["retention.ms"];
     assert_eq!((retention.value.as_str(), retention.overridden), ("1000000", true));
     assert!(!topic.config["segment.bytes"].overridden);

@@ -48,15 +48,29 @@ pub struct ActualTopic {
 }
 
 /// A partition as brokers describe it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ActualPartition {
     /// Its leader, if it has one.
     pub leader: Option<i32>,
-    /// How many replicas it has.
-    pub replicas: i32,
-    /// How many of them are in sync.
-    pub in_sync: i32,
+    /// Who keeps it, the preferred leader first. While replicas are moved, old and new ones.
+    pub replicas: Vec<i32>,
+    /// Who of them is in sync.
+    pub in_sync: Vec<i32>,
 }
+
+/// A topic as far as the restart of a broker concerns it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Placement {
+    /// The topic's name.
+    pub topic: String,
+    /// Its `min.insync.replicas`.
+    pub min_in_sync: usize,
+    /// Its partitions in order.
+    pub partitions: Vec<ActualPartition>,
+}
+
+/// New replicas by topic and partition, the preferred leader first.
+pub type Replicas = BTreeMap<(String, i32), Vec<i32>>;
 
 /// One configuration value.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -96,8 +110,19 @@ pub struct ActualCluster {
     pub cluster_id: String,
     /// The active controller, if known.
     pub controller_id: Option<i32>,
-    /// Ids of the registered brokers.
-    pub brokers: Vec<i32>,
+    /// The registered brokers in order of id.
+    pub brokers: Vec<ActualBroker>,
+}
+
+/// A registered broker.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ActualBroker {
+    /// Its `node.id`.
+    pub id: i32,
+    /// Its `broker.rack`.
+    pub rack: Option<String>,
+    /// Registered, but not allowed to lead or to serve.
+    pub fenced: bool,
 }
 
 /// What is asked through Kafka's protocol.
@@ -115,6 +140,24 @@ pub trait BrokerAdmin: Send + Sync {
         &'a self,
         name: &'a str,
         change: &'a ConfigChange,
+    ) -> BoxFuture<'a, Result<(), AdminError>>;
+    /// Replicas and min.insync.replicas of these topics, or of every topic; those that do not exist are left out.
+    fn placements<'a>(
+        &'a self,
+        topics: Option<&'a [&'a str]>,
+    ) -> BoxFuture<'a, Result<Vec<Placement>, AdminError>>;
+    /// Replicas of a topic that go as soon as others have taken their place, by partition; empty lists where they only come.
+    fn reassignments<'a>(
+        &'a self,
+        topic: &'a str,
+        partitions: i32,
+    ) -> BoxFuture<'a, Result<BTreeMap<i32, Vec<i32>>, AdminError>>;
+    /// Begin to move replicas.
+    fn reassign<'a>(&'a self, replicas: &'a Replicas) -> BoxFuture<'a, Result<(), AdminError>>;
+    /// Let the preferred replicas lead these partitions.
+    fn elect_preferred<'a>(
+        &'a self,
+        partitions: &'a [(String, i32)],
     ) -> BoxFuture<'a, Result<(), AdminError>>;
     /// Delete the topic with this id.
     fn delete_topic<'a>(&'a self, topic_id: &'a str) -> BoxFuture<'a, Result<(), AdminError>>;
@@ -139,6 +182,8 @@ pub struct BrokerReport {
     pub ready: bool,
     /// Hash of the configuration file that it runs with.
     pub config_hash: String,
+    /// How far the recovery of its logs is.
+    pub recovery: Recovery,
     /// Partitions that it leads.
     pub leaders: i32,
     /// Replicas that it holds.
@@ -153,6 +198,14 @@ pub struct BrokerReport {
     pub disk_used_bytes: u64,
     /// Size of the data volume.
     pub disk_total_bytes: u64,
+}
+
+/// How far the recovery of a broker's logs is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Recovery {
+    /// Partitions to open; 0 while the broker looks for the others of its cluster.
+    pub partitions_total: u32,
 }
 
 /// What is asked through the admin endpoint, which answers during recovery too.

@@ -10,16 +10,18 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use logspine_client::{
-    Client, ClientConfig, ClientError, ConfigEntry, ConfigOp, ConfigSource, PartitionDescription, Resource,
-    TopicRef,
+    Client, ClientConfig, ClientError, ConfigEntry, ConfigOp, ConfigSource, PartitionDescription,
+    Reassignment, Resource, TopicDescription, TopicPartition, TopicRef,
 };
-use logspine_protocol::types::TopicId;
+use logspine_protocol::types::{BrokerId, TopicId};
 use tokio::sync::OnceCell;
 
 use super::{
-    ActualCluster, ActualPartition, ActualTopic, AdminError, AdminFactory, BrokerAdmin, ConfigChange,
-    ConfigValue, NewTopic,
+    ActualBroker, ActualCluster, ActualPartition, ActualTopic, AdminError, AdminFactory, BrokerAdmin,
+    ConfigChange, ConfigValue, NewTopic, Placement, Replicas,
 };
+
+const MIN_IN_SYNC: &str = "min.insync.replicas";
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 const API_TIMEOUT: Duration = Duration::from_secs(5);
@@ -62,9 +64,12 @@ impl BrokerAdmin for WireAdmin {
                 controller_id: cluster.controller.map(|id| id.0),
                 brokers: cluster
                     .brokers
-                    .iter()
-                    .filter(|broker| !broker.fenced)
-                    .map(|broker| broker.endpoint.id.0)
+                    .into_iter()
+                    .map(|broker| ActualBroker {
+                        id: broker.endpoint.id.0,
+                        rack: broker.endpoint.rack,
+                        fenced: broker.fenced,
+                    })
                     .collect(),
             })
         })
@@ -127,6 +132,73 @@ impl BrokerAdmin for WireAdmin {
         })
     }
 
+    fn placements<'a>(
+        &'a self,
+        topics: Option<&'a [&'a str]>,
+    ) -> BoxFuture<'a, Result<Vec<Placement>, AdminError>> {
+        Box::pin(async move {
+            let client = self.client().await?;
+            let described = match topics {
+                None => client.all_topics().await.map_err(translate)?,
+                Some(names) => existing(client.topics(names).await.map_err(translate)?)?,
+            };
+            let names: Vec<&str> = described.iter().map(|topic| topic.name.as_str()).collect();
+            if names.is_empty() {
+                return Ok(Vec::new());
+            }
+            let minimums =
+                client.admin().describe_topics_config(&names, MIN_IN_SYNC).await.map_err(translate)?;
+            // A topic without a minimum was deleted in between.
+            let placement = |topic: &Arc<TopicDescription>| {
+                Some(Placement {
+                    topic: topic.name.clone(),
+                    min_in_sync: minimums.get(&topic.name)?.parse().ok()?,
+                    partitions: topic.partitions.iter().map(partition).collect(),
+                })
+            };
+            Ok(described.iter().filter_map(placement).collect())
+        })
+    }
+
+    fn reassignments<'a>(
+        &'a self,
+        topic: &'a str,
+        partitions: i32,
+    ) -> BoxFuture<'a, Result<BTreeMap<i32, Vec<i32>>, AdminError>> {
+        Box::pin(async move {
+            let admin = self.client().await?.admin();
+            let partitions: Vec<_> = (0..partitions).map(|index| TopicPartition::new(topic, index)).collect();
+            let moving = admin.list_partition_reassignments(Some(&partitions)).await.map_err(translate)?;
+            let going = |(partition, moving): (TopicPartition, Reassignment)| {
+                (partition.partition.0, moving.removing.iter().map(|id| id.0).collect())
+            };
+            Ok(moving.into_iter().map(going).collect())
+        })
+    }
+
+    fn reassign<'a>(&'a self, replicas: &'a Replicas) -> BoxFuture<'a, Result<(), AdminError>> {
+        Box::pin(async move {
+            let one = |((topic, partition), replicas): (&(String, i32), &Vec<i32>)| {
+                let replicas = replicas.iter().copied().map(BrokerId).collect();
+                (TopicPartition::new(topic, *partition), replicas)
+            };
+            let replicas = replicas.iter().map(one).collect();
+            let admin = self.client().await?.admin();
+            admin.alter_partition_reassignments(&replicas).await.map_err(translate)
+        })
+    }
+
+    fn elect_preferred<'a>(
+        &'a self,
+        partitions: &'a [(String, i32)],
+    ) -> BoxFuture<'a, Result<(), AdminError>> {
+        Box::pin(async move {
+            let one = |(topic, partition): &(String, i32)| TopicPartition::new(topic, *partition);
+            let partitions: Vec<_> = partitions.iter().map(one).collect();
+            self.client().await?.admin().elect_preferred_leaders(&partitions).await.map_err(translate)
+        })
+    }
+
     fn delete_topic<'a>(&'a self, topic_id: &'a str) -> BoxFuture<'a, Result<(), AdminError>> {
         Box::pin(async move {
             let id: TopicId = topic_id.parse().map_err(|_| AdminError::Refused {
@@ -138,12 +210,20 @@ impl BrokerAdmin for WireAdmin {
     }
 }
 
+/// Those that exist; any other error is one.
+fn existing(
+    topics: Vec<Result<Arc<TopicDescription>, ClientError>>,
+) -> Result<Vec<Arc<TopicDescription>>, AdminError> {
+    let exists = |topic: &Result<_, ClientError>| !matches!(topic, Err(error) if error.is_unknown_topic());
+    topics.into_iter().filter(exists).collect::<Result<_, _>>().map_err(translate)
+}
+
 fn partition(partition: &PartitionDescription) -> ActualPartition {
-    let count = |ids: usize| i32::try_from(ids).unwrap_or(i32::MAX);
+    let ids = |ids: &[BrokerId]| ids.iter().map(|id| id.0).collect();
     ActualPartition {
         leader: partition.leader.map(|id| id.0),
-        replicas: count(partition.replicas.len()),
-        in_sync: count(partition.isr.len()),
+        replicas: ids(&partition.replicas),
+        in_sync: ids(&partition.isr),
     }
 }
 

@@ -1,7 +1,7 @@
 //! What the operator says about a Cluster.
 //!
 //! Nothing in here changes without a cause in the cluster: no time stamps of passes, no counters, no disk
-//! percentages. A converged cluster therefore causes no writes. `clusterId` and `restart` are also the
+//! percentages. A converged cluster therefore causes no writes. `clusterId`, `voters` and `restart` are also the
 //! operator's memory: they are recorded before the effect they announce (`controllers/cluster/status.rs`).
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
@@ -25,6 +25,10 @@ pub struct ClusterStatus {
     /// Kafka's cluster id: made once, then stamped on the volumes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster_id: Option<String>,
+    /// Ids of the brokers that are to vote in the metadata quorum; empty with a single broker.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("x-kubernetes-list-type" = "set"))]
+    pub voters: Vec<i32>,
     /// Ready brokers of wanted brokers, such as `1/1`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ready_brokers: Option<String>,
@@ -60,6 +64,9 @@ pub struct BrokerStatus {
     pub pod: String,
     /// Its volume claim.
     pub pvc: String,
+    /// Where it runs, as replicas are spread: the node's zone.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rack: Option<String>,
     /// What it is doing.
     pub state: BrokerState,
     /// Version that it runs.
@@ -102,6 +109,8 @@ pub enum BrokerState {
     Starting,
     /// The logs are being recovered.
     Recovering,
+    /// It serves clients, and some of its replicas are not in sync yet.
+    CatchingUp,
     /// It serves clients.
     Running,
     /// It is shutting down.

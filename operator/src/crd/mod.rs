@@ -16,11 +16,11 @@ mod topic_status;
 #[cfg(test)]
 mod tests;
 
-pub use cluster::{Cluster, ClusterDeletionPolicy, ClusterSpec, Listener, ListenerType};
+pub use cluster::{Cluster, ClusterDeletionPolicy, ClusterSpec, Listener, ListenerType, Rollout};
 pub use cluster_status::{BrokerState, BrokerStatus, ClusterStatus, ListenerStatus, Restart};
 pub use pool::{Pool, Resources, Storage};
 pub use topic::{Adopt, ClusterRef, RecreatePolicy, Topic, TopicDeletionPolicy, TopicSpec};
-pub use topic_status::{BrokerLeaders, TopicIntent, TopicStatus};
+pub use topic_status::{BrokerLeaders, TopicIntent, TopicReassignment, TopicStatus};
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::CustomResourceExt;

@@ -21,15 +21,22 @@ pub struct Pool {
     /// Name of the pool; part of the names of its pods and volumes.
     #[schemars(length(min = 1, max = 12), regex(pattern = r"^[a-z]([-a-z0-9]*[a-z0-9])?$"))]
     pub name: String,
-    /// Number of brokers. More than one is refused until brokers replicate.
+    /// Number of brokers. It can grow; taking brokers away is not supported yet.
     #[serde(default = "one")]
     #[schemars(range(min = 1, max = 1000))]
-    #[x_kube(validation = Rule::new("self == 1")
-        .message("replicas must be 1: brokers do not replicate yet, so a second broker would not protect any data"))]
+    #[x_kube(validation = Rule::new("self >= oldSelf")
+        .message("replicas cannot be lowered: a broker must be drained before it goes, and that is not supported yet"))]
     pub replicas: i32,
+    /// Kafka's `node.id` of the first broker; the others count on from it. Each pool needs a range of its own: a second
+    /// one may begin at 100.
+    #[serde(default)]
+    #[schemars(range(min = 0, max = 1_000_000))]
+    #[x_kube(validation = Rule::new("self == oldSelf")
+        .message("firstId cannot be changed: each id belongs to a volume"))]
+    pub first_id: i32,
     /// The volume of each broker.
     #[x_kube(validation = Rule::new("self == oldSelf")
-        .message("storage cannot be changed after creation: growing volumes is not supported yet"))]
+        .message("storage cannot be changed after creation: a volume never shrinks, and growing one is not supported yet"))]
     pub storage: Storage,
     /// CPU and memory of the broker's container.
     #[serde(default, skip_serializing_if = "Resources::is_empty")]
@@ -46,7 +53,8 @@ pub struct Pool {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::compact::<Affinity>")]
     pub affinity: Option<Affinity>,
-    /// How brokers spread over zones and nodes. Without a labelSelector the pool's own pods are meant.
+    /// How brokers spread over zones and nodes; evenly over both, as far as possible, when absent. Without a labelSelector
+    /// the pool's own pods are meant.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "schema::compact_list::<TopologySpreadConstraint>")]
     pub topology_spread_constraints: Vec<TopologySpreadConstraint>,

@@ -59,12 +59,12 @@ fn a_cluster_is_refused_in_words() {
         ("at most 32 characters", |c| c.metadata.name = Some("a".repeat(33))),
         ("begin with a letter", |c| c.metadata.name = Some("1st".into())),
         ("begin with a letter", |c| c.metadata.name = Some("a.b".into())),
-        ("exactly one pool", |c| {
-            let mut second = c.spec.pools[0].clone();
-            second.name = "second".into();
-            c.spec.pools.push(second);
+        ("two brokers cannot do without each other", |c| c.spec.pools[0].replicas = 2),
+        ("two brokers cannot do without each other", |c| second_pool(c, 1, 100)),
+        ("would share broker ids", |c| {
+            c.spec.pools[0].replicas = 3;
+            second_pool(c, 3, 2);
         }),
-        ("replicas must be 1", |c| c.spec.pools[0].replicas = 3),
         ("belong to the operator", |c| {
             c.spec.pools[0].labels.insert("app.kubernetes.io/name".into(), "x".into());
         }),
@@ -84,12 +84,15 @@ fn a_cluster_is_refused_in_words() {
         }),
         ("only on a listener of type nodePort", |c| c.spec.listeners[0].node_port = Some(30092)),
         ("admin port", |c| c.spec.listeners[0].port = 9644),
+        ("belongs to their controllers", |c| c.spec.listeners[0].port = 9645),
+        ("belong to the brokers' own ports", |c| c.spec.listeners[0].name = "controller".into()),
         ("config keys consist of", |c| config(c, "Log.Dirs", "x")),
         ("line break", |c| config(c, "log.retention.hours", "1\nlog.dirs=/")),
         ("line break", |c| config(c, "log.retention.hours", "1\\")),
         ("belong to the operator", |c| config(c, "advertised.listeners", "x")),
         ("belong to the operator", |c| config(c, "log.dirs", "/")),
         ("belong to the operator", |c| config(c, "controller.quorum.voters", "0@x:1")),
+        ("belong to the operator", |c| config(c, "config.providers", "file")),
         ("not supported yet", |c| config(c, "ssl.keystore.location", "/x")),
         ("not supported yet", |c| config(c, "sasl.enabled.mechanisms", "PLAIN")),
         ("not supported yet", |c| config(c, "authorizer.class.name", "x")),
@@ -99,6 +102,23 @@ fn a_cluster_is_refused_in_words() {
         mutate(&mut odd);
         refused(odd.validate_cel(), words);
     }
+}
+
+fn second_pool(cluster: &mut Cluster, replicas: i32, first_id: i32) {
+    let first = cluster.spec.pools[0].clone();
+    cluster.spec.pools.push(Pool { name: "second".into(), replicas, first_id, ..first });
+}
+
+#[test]
+fn a_cluster_may_have_three_brokers_in_any_pools_and_may_grow() {
+    let mut three = cluster();
+    three.spec.pools[0].replicas = 3;
+    three.validate_cel().unwrap();
+    three.validate_cel_update(&cluster()).unwrap();
+    let mut pools = cluster();
+    second_pool(&mut pools, 2, 100);
+    pools.validate_cel().unwrap();
+    pools.validate_cel_update(&cluster()).unwrap();
 }
 
 fn config(cluster: &mut Cluster, key: &str, value: &str) {
@@ -114,6 +134,22 @@ fn a_change_that_would_lose_data_is_refused() {
     let mut resized = cluster();
     resized.spec.pools[0].storage.size = "20Gi".into();
     refused(resized.validate_cel_update(&cluster()), "storage cannot be changed");
+
+    let mut three = cluster();
+    three.spec.pools[0].replicas = 3;
+    refused(cluster().validate_cel_update(&three), "replicas cannot be lowered");
+    let mut renumbered = cluster();
+    renumbered.spec.pools[0].first_id = 7;
+    refused(renumbered.validate_cel_update(&cluster()), "firstId cannot be changed");
+    let mut moved = cluster();
+    moved.spec.listeners[0].port = 9095;
+    refused(moved.validate_cel_update(&cluster()), "a listener's port cannot be changed");
+
+    let mut low = three.clone();
+    low.spec.pools[0].first_id = 100;
+    let mut lower = low.clone();
+    second_pool(&mut lower, 3, 0);
+    refused(lower.validate_cel_update(&low), "must be above those of the others");
 
     let mut fewer = topic();
     fewer.spec.partitions = 2;
@@ -136,12 +172,15 @@ fn the_identity_of_a_topic_cannot_be_changed() {
     let mut renamed = named.clone();
     renamed.spec.topic_name = Some("b".into());
     refused(renamed.validate_cel_update(&named), "topicName cannot be changed");
+}
 
+#[test]
+fn the_replication_factor_may_change_and_go() {
     let mut copies = topic();
     copies.spec.replication_factor = Some(3);
-    refused(copies.validate_cel_update(&topic()), "replicationFactor cannot be changed");
+    copies.validate_cel_update(&topic()).unwrap();
     copies.spec.replication_factor = None;
-    refused(copies.validate_cel_update(&topic()), "replicationFactor cannot be changed");
+    copies.validate_cel_update(&topic()).unwrap();
 }
 
 #[test]

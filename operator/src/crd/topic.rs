@@ -44,8 +44,6 @@ use super::{TopicStatus, schema};
 #[x_kube(
     validation = Rule::new("has(self.topicName) == has(oldSelf.topicName)")
         .message("topicName cannot be changed: a topic cannot be renamed"),
-    validation = Rule::new("!has(oldSelf.replicationFactor) || (has(self.replicationFactor) && self.replicationFactor == oldSelf.replicationFactor)")
-        .message("replicationFactor cannot be changed: reassignment is not supported yet"),
     validation = Rule::new("!has(self.replicationFactor) || !has(self.config) || !('min.insync.replicas' in self.config) || '%s'.format([self.config['min.insync.replicas']]) == 'null' || !self.config['min.insync.replicas'].matches('^[0-9]{1,9}$') || int(self.config['min.insync.replicas']) <= self.replicationFactor")
         .message("min.insync.replicas must not exceed replicationFactor: no acks=all produce could succeed")
 )]
@@ -68,7 +66,8 @@ pub struct TopicSpec {
     #[x_kube(validation = Rule::new("self >= oldSelf")
         .message("partitions cannot be decreased: the records of the removed partitions would be lost"))]
     pub partitions: i32,
-    /// Copies of each partition; the brokers' default when absent.
+    /// Copies of each partition. When absent, at least as many as the Cluster's default, which grows with it. A change moves
+    /// replicas while clients go on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 100))]
     pub replication_factor: Option<i32>,

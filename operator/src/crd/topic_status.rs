@@ -39,6 +39,9 @@ pub struct TopicStatus {
     /// Replication factor, as observed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replication_factor: Option<i32>,
+    /// How far a change of the replication factor is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reassignment: Option<TopicReassignment>,
     /// Partitions with replicas missing from the in-sync set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub under_replicated: Option<i32>,
@@ -67,6 +70,16 @@ pub struct TopicStatus {
 pub enum TopicIntent {
     /// Create the topic, which did not exist when this was written.
     Create,
+}
+
+/// A change of the replication factor that is under way.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+pub struct TopicReassignment {
+    /// Copies of each partition when it is done.
+    pub replication_factor: i32,
+    /// Partitions that do not have them yet.
+    pub partitions_left: i32,
 }
 
 /// How many partitions one broker leads.

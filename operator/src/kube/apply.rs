@@ -64,6 +64,14 @@ pub enum ApplyError {
     },
 }
 
+impl ApplyError {
+    /// Whether the API server understood the object and will not have it.
+    pub fn is_invalid(&self) -> bool {
+        let Self::Api { source, .. } = self else { return false };
+        matches!(source.as_ref(), kube::Error::Api(status) if status.code == 422)
+    }
+}
+
 /// Bring `desired` about. `live` is the object as gathered. True when something was written.
 pub async fn apply<K>(client: &Client, live: Option<&K>, desired: &K) -> Result<bool, ApplyError>
 where

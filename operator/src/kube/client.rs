@@ -85,7 +85,7 @@ struct Write {
 }
 
 /// Plural names that may appear as a label; anything else is "other".
-const RESOURCES: [&str; 11] = [
+const RESOURCES: [&str; 12] = [
     "clusters",
     "topics",
     "statefulsets",
@@ -93,6 +93,7 @@ const RESOURCES: [&str; 11] = [
     "configmaps",
     "serviceaccounts",
     "poddisruptionbudgets",
+    "networkpolicies",
     "pods",
     "persistentvolumeclaims",
     "events",

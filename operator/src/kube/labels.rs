@@ -13,11 +13,11 @@ pub const POOL: &str = "logspine.dev/pool";
 pub const CLUSTER_ID: &str = "logspine.dev/cluster-id";
 /// Annotation: hash of what was applied, so that a field taken out again is noticed.
 pub const APPLIED_HASH: &str = "logspine.dev/applied-hash";
-/// Pod annotation: hash of the configuration that the user wrote.
+/// Pod annotation: hashes of the configuration that the user wrote, one for each broker of the pool.
 pub const CONFIG_INPUTS: &str = "logspine.dev/config-inputs";
 /// Pod annotation: hash of the pod settings that the user wrote.
 pub const POD_INPUTS: &str = "logspine.dev/pod-inputs";
-/// Pod annotation: hash of the configuration file's bytes, as the broker reports it.
+/// Pod annotation: hashes of the configuration files' bytes, as the brokers report them, one for each broker of the pool.
 pub const CONFIG_FILE: &str = "logspine.dev/config-file";
 /// Finalizer of a Cluster whose volumes are to be deleted with it.
 pub const VOLUMES_FINALIZER: &str = "logspine.dev/volumes";
@@ -44,6 +44,11 @@ pub fn pool(cluster_name: &str, pool: &str) -> BTreeMap<String, String> {
     labels.insert("app.kubernetes.io/component".into(), "broker".into());
     labels.insert(POOL.into(), pool.into());
     labels
+}
+
+/// What selects every broker of a Cluster.
+pub fn brokers(cluster: &str) -> BTreeMap<String, String> {
+    BTreeMap::from([(CLUSTER.into(), cluster.into())])
 }
 
 /// What selects the pods of one pool. Immutable.

@@ -19,7 +19,7 @@ pub type Key = (String, String, String);
 #[derive(Clone, Default)]
 pub struct Api(pub Arc<Mutex<State>>);
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct State {
     pub objects: BTreeMap<Key, Value>,
     applied: BTreeMap<(Key, bool), Value>,
@@ -55,6 +55,19 @@ impl State {
         object["metadata"]["resourceVersion"] = json!(self.version.to_string());
     }
 
+    /// Services that ask for none get the lowest free port.
+    fn allocate_node_ports(&self, object: &mut Value) {
+        if object["spec"]["type"] != "NodePort" {
+            return;
+        }
+        let of = |service: &Value| service["spec"]["ports"][0]["nodePort"].as_u64();
+        let taken: Vec<u64> = self.objects.values().filter_map(of).collect();
+        let free = (31000..).find(|port| !taken.contains(port)).unwrap();
+        for port in object["spec"]["ports"].as_array_mut().into_iter().flatten() {
+            port.as_object_mut().unwrap().entry("nodePort").or_insert(json!(free));
+        }
+    }
+
     /// Put an object as the API server would store it.
     pub fn create(&mut self, key: Key, mut object: Value) {
         self.uids += 1;
@@ -65,7 +78,7 @@ impl State {
         object["metadata"]["creationTimestamp"] = json!(format!("2026-01-01T00:00:{:02}Z", self.uids % 60));
         object["metadata"].as_object_mut().unwrap().remove("managedFields");
         self.stamp(&mut object);
-        allocate_node_ports(&mut object);
+        self.allocate_node_ports(&mut object);
         self.objects.insert(key, object);
     }
 
@@ -74,7 +87,6 @@ impl State {
         let before = self.objects[key].clone();
         let mut after = before.clone();
         change(&mut after);
-        allocate_node_ports(&mut after);
         if after == before {
             return;
         }
@@ -105,14 +117,6 @@ impl State {
             });
         } else {
             self.remove(key);
-        }
-    }
-}
-
-fn allocate_node_ports(object: &mut Value) {
-    if object["spec"]["type"] == "NodePort" {
-        for port in object["spec"]["ports"].as_array_mut().into_iter().flatten() {
-            port.as_object_mut().unwrap().entry("nodePort").or_insert(json!(31000));
         }
     }
 }

@@ -7,6 +7,8 @@
 #![allow(clippy::unwrap_used, reason = "in a test a panic is the report")]
 
 mod api;
+mod growth;
+mod kafka;
 mod process;
 mod world;
 
@@ -123,19 +125,26 @@ fn ids(text: &str) -> Vec<String> {
 type Shape = (String, usize, Vec<(String, String)>);
 
 fn topics_without_ids(world: &World) -> Vec<Shape> {
-    let config = |topic: &logspine_operator::brokers::ActualTopic| {
+    let config = |topic: &kafka::Topic| {
         topic.config.iter().map(|(key, entry)| (key.clone(), entry.value.clone())).collect()
     };
     world.topics().iter().map(|(name, topic)| (name.clone(), topic.partitions.len(), config(topic))).collect()
 }
 
-/// Live through the story up to `until`; returns the portraits at each rest and the writes of each chapter.
+/// Live through the story up to `until`; returns the writes of each chapter.
 async fn live(until: usize, prepare: impl FnOnce(&mut Process)) -> (World, Process, Vec<usize>) {
+    live_through(&STORY[..until], prepare).await
+}
+
+async fn live_through(
+    story: &[(&str, Change)],
+    prepare: impl FnOnce(&mut Process),
+) -> (World, Process, Vec<usize>) {
     let world = World::new(Api::default());
     let mut process = Process::start(&world);
     prepare(&mut process);
     let mut writes = Vec::new();
-    for (_, change) in &STORY[..until] {
+    for (_, change) in story {
         let before = world.api.0.lock().unwrap().writes;
         change(&mut world.api.0.lock().unwrap());
         process.converge().await;
@@ -189,8 +198,10 @@ async fn the_end_is_the_same_when_the_process_dies_after_any_write() {
     for (chapter, (name, change)) in STORY.iter().enumerate() {
         let (undisturbed, _, writes) = live(chapter + 1, |_| {}).await;
         let expected = portrait(&undisturbed);
+        let (before, _, _) = live(chapter, |_| {}).await;
         for point in 1..=writes[chapter] {
-            let (world, mut process, _) = live(chapter, |_| {}).await;
+            let world = before.fork();
+            let mut process = Process::start(&world);
             let started = world.kafka.lock().unwrap().started;
             {
                 let mut state = world.api.0.lock().unwrap();
@@ -342,6 +353,7 @@ async fn the_chart_grants_exactly_what_is_used() {
     let mut used = world.api.0.lock().unwrap().calls.clone();
     used.extend(story.api.0.lock().unwrap().calls.clone());
     used.insert(("events".into(), "patch".into()));
+    used.extend(growth::calls().await);
     let watched = [
         "clusters",
         "topics",
@@ -350,6 +362,7 @@ async fn the_chart_grants_exactly_what_is_used() {
         "configmaps",
         "serviceaccounts",
         "poddisruptionbudgets",
+        "networkpolicies",
         "pods",
     ];
     for resource in watched {

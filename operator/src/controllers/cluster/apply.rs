@@ -1,7 +1,7 @@
 //! Writes what build and rollout decided, in a stated order. Decides nothing; each call can be repeated.
 //!
-//! Order: what pods refer to before the pods (account, configuration, Services), the disruption budget
-//! before the StatefulSet. Then what is no longer wanted goes: Services of listeners that were taken out.
+//! Order: what pods refer to before the pods (account, configuration, Services), their NetworkPolicy and the disruption
+//! budget before the StatefulSets. Then what is no longer wanted goes: Services of listeners that were taken out.
 //! Volumes and StatefulSets are never orphans; they leave by `deletion.rs` only.
 
 use k8s_openapi::api::apps::v1::StatefulSet;
@@ -14,8 +14,11 @@ use super::build::Manifests;
 use super::deletion::Step;
 use super::gather::Found;
 use super::validate::ValidCluster;
+use crate::brokers::connections::Connection;
+use crate::brokers::{AdminError, Replicas};
 use crate::crd::Restart;
 use crate::kube::apply::apply;
+use crate::kube::client::exit_after_writes;
 
 /// Bring the objects about. True when something was written.
 pub async fn objects(
@@ -30,9 +33,12 @@ pub async fn objects(
     for service in &wanted.services {
         changed |= apply(client, found.services.get(&service.name_any()), service).await?;
     }
+    if let Some(policy) = &wanted.network_policy {
+        changed |= apply(client, found.network_policy.as_ref(), policy).await?;
+    }
     changed |= apply(client, found.disruption_budget.as_ref(), &wanted.disruption_budget).await?;
-    if let Some(set) = &wanted.stateful_set {
-        changed |= apply(client, found.stateful_set.as_ref(), set).await?;
+    for set in &wanted.stateful_sets {
+        changed |= apply(client, found.stateful_sets.get(&set.name_any()), set).await?;
     }
     changed |= remove_orphans(context, cluster, wanted, found).await?;
     Ok(changed)
@@ -68,6 +74,23 @@ async fn remove_orphans(
 pub async fn restart(context: &Context, namespace: &str, restart: &Restart) -> Result<(), PassError> {
     let api: Api<Pod> = Api::namespaced(context.client.clone(), namespace);
     gone(api.delete(&restart.pod, &by_uid(&restart.pod_uid)).await.map(drop), "deleting a pod")
+}
+
+/// Let the brokers begin to move replicas.
+pub async fn reassign(connection: &Connection, replicas: &Replicas) -> Result<(), AdminError> {
+    connection.ask("reassign", connection.admin().reassign(replicas)).await?;
+    exit_after_writes();
+    Ok(())
+}
+
+/// Let preferred replicas lead again.
+pub async fn elect_preferred(
+    connection: &Connection,
+    partitions: &[(String, i32)],
+) -> Result<(), AdminError> {
+    connection.ask("electLeaders", connection.admin().elect_preferred(partitions)).await?;
+    exit_after_writes();
+    Ok(())
 }
 
 /// Take one step of a deletion. True when something was written.

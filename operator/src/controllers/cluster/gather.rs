@@ -10,6 +10,7 @@ use futures::future::join_all;
 use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Service, ServiceAccount};
+use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use kube::api::ListParams;
 use kube::{Api, Resource, ResourceExt};
@@ -17,9 +18,9 @@ use serde::de::DeserializeOwned;
 use std::fmt::Debug;
 
 use super::super::{Context, PassError};
+use super::internal_topics::INTERNAL_TOPICS;
 use super::validate::ValidCluster;
-use crate::brokers::{ActualCluster, AdminError, BrokerReport};
-use crate::crd::ListenerType;
+use crate::brokers::{ActualCluster, AdminError, BrokerReport, Placement};
 use crate::kube::labels;
 
 /// What was found.
@@ -32,14 +33,25 @@ pub struct Found {
     pub services: BTreeMap<String, Service>,
     /// The PodDisruptionBudget.
     pub disruption_budget: Option<PodDisruptionBudget>,
-    /// The StatefulSet.
-    pub stateful_set: Option<StatefulSet>,
+    /// The NetworkPolicy, where one is wanted.
+    pub network_policy: Option<NetworkPolicy>,
+    /// StatefulSets by name.
+    pub stateful_sets: BTreeMap<String, StatefulSet>,
     /// Pods of the Cluster with what each broker says about itself.
     pub pods: Vec<FoundPod>,
     /// Volume claims of the Cluster, and of an earlier one of the same name.
     pub claims: Vec<PersistentVolumeClaim>,
     /// What brokers say through Kafka's protocol; `None` when no pod is ready, so that none was asked.
     pub cluster: Option<Result<ActualCluster, AdminError>>,
+    /// Where the brokers' own topics live; empty with a single broker, or when nobody could say.
+    pub internal_topics: Vec<Placement>,
+}
+
+impl Found {
+    /// The brokers' description of their cluster, if there is one.
+    pub fn answer(&self) -> Option<&ActualCluster> {
+        self.cluster.as_ref()?.as_ref().ok()
+    }
 }
 
 /// A pod and its broker's report.
@@ -54,14 +66,27 @@ pub struct FoundPod {
 pub async fn gather(context: &Context, cluster: &ValidCluster, uid: &str) -> Result<Found, PassError> {
     let namespace = cluster.namespace.as_str();
     let pods = pods(context, namespace, &cluster.name).await?;
+    let network_policy = match cluster.is_single() {
+        true => None,
+        false => get(context, namespace, &cluster.network_policy()).await?,
+    };
+    let answer = ask_cluster(context, cluster, uid, &pods).await;
+    let internal_topics = match &answer {
+        Some(Ok(_)) if !cluster.is_single() => {
+            placements(context, cluster, uid, Some(&INTERNAL_TOPICS)).await.unwrap_or_default()
+        }
+        _ => Vec::new(),
+    };
     Ok(Found {
         service_account: get(context, namespace, &cluster.service_account()).await?,
         config_map: get(context, namespace, &cluster.config_map()).await?,
         services: services(context, cluster).await?,
-        disruption_budget: get(context, namespace, &cluster.stateful_set()).await?,
-        stateful_set: get(context, namespace, &cluster.stateful_set()).await?,
+        disruption_budget: get(context, namespace, &cluster.disruption_budget()).await?,
+        network_policy,
+        stateful_sets: stateful_sets(context, cluster).await?,
         claims: claims(context, namespace, &cluster.name).await?,
-        cluster: ask_cluster(context, cluster, uid, &pods).await,
+        cluster: answer,
+        internal_topics,
         pods,
     })
 }
@@ -75,22 +100,44 @@ where
 }
 
 async fn services(context: &Context, cluster: &ValidCluster) -> Result<BTreeMap<String, Service>, PassError> {
-    let outside = cluster.listeners.iter().filter(|listener| listener.type_ == ListenerType::NodePort);
     let mut names = vec![cluster.headless_service(), cluster.bootstrap_service()];
-    names.extend(outside.map(|listener| cluster.listener_service(listener)));
+    for member in cluster.members() {
+        names.extend(cluster.outside().map(|listener| ValidCluster::listener_service(&member, listener)));
+    }
     // Services of listeners that were taken out of the spec are ours by label only.
-    let api: Api<Service> = Api::namespaced(context.client.clone(), &cluster.namespace);
-    let ours = api
+    labelled_or_named(context, cluster, names).await
+}
+
+/// The StatefulSets of a Cluster, by name.
+pub async fn stateful_sets(
+    context: &Context,
+    cluster: &ValidCluster,
+) -> Result<BTreeMap<String, StatefulSet>, PassError> {
+    let names = cluster.pools.iter().map(|pool| cluster.stateful_set(pool)).collect();
+    labelled_or_named(context, cluster, names).await
+}
+
+/// Objects that bear the Cluster's label, and those that have one of these names, whoever made them.
+async fn labelled_or_named<K>(
+    context: &Context,
+    cluster: &ValidCluster,
+    names: Vec<String>,
+) -> Result<BTreeMap<String, K>, PassError>
+where
+    K: Resource<DynamicType = (), Scope = NamespaceResourceScope> + Clone + Debug + DeserializeOwned,
+{
+    let api: Api<K> = Api::namespaced(context.client.clone(), &cluster.namespace);
+    let labelled = api
         .list(&ListParams::default().labels(&labels::of_cluster(&cluster.name)))
         .await
-        .map_err(PassError::api("listing services"))?;
-    let mut found: BTreeMap<String, Service> =
-        ours.items.into_iter().map(|service| (service.name_any(), service)).collect();
+        .map_err(PassError::api("listing objects of the Cluster"))?;
+    let mut found: BTreeMap<String, K> =
+        labelled.items.into_iter().map(|object| (object.name_any(), object)).collect();
     for name in names {
         if !found.contains_key(&name)
-            && let Some(service) = get::<Service>(context, &cluster.namespace, &name).await?
+            && let Some(object) = get::<K>(context, &cluster.namespace, &name).await?
         {
-            found.insert(name, service);
+            found.insert(name, object);
         }
     }
     Ok(found)
@@ -139,6 +186,17 @@ async fn ask_cluster(
     }
     let connection = context.brokers.get(uid, &cluster.bootstrap());
     Some(connection.ask("describeCluster", connection.admin().cluster()).await)
+}
+
+/// Replicas of these topics, or of all. An error is an answer: nobody can say that a restart is safe.
+pub async fn placements(
+    context: &Context,
+    cluster: &ValidCluster,
+    uid: &str,
+    topics: Option<&[&str]>,
+) -> Result<Vec<Placement>, AdminError> {
+    let connection = context.brokers.get(uid, &cluster.bootstrap());
+    connection.ask("describePlacements", connection.admin().placements(topics)).await
 }
 
 /// How many pods of a Cluster exist, in whatever state.

@@ -1,7 +1,7 @@
 //! The Cluster controller: gather, validate, build, apply, status, and rollout in between.
 //!
 //! `reconcile` shows the whole pass on one screen. A pass that makes a decision worth remembering (the
-//! cluster id, a restart) only records it; a later pass reads it back and acts. Everything may stop after
+//! cluster id, the voters, a restart) only records it; a later pass reads it back and acts. Everything may stop after
 //! any call.
 
 mod apply;
@@ -9,9 +9,13 @@ pub mod build;
 mod deletion;
 mod gather;
 mod identity;
+mod internal_topics;
+mod names;
+mod operations;
 mod rollout;
 mod status;
 pub mod validate;
+mod voters;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,15 +23,16 @@ use std::time::Duration;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::runtime::controller::Action;
-use kube::{Api, Resource, ResourceExt};
+use kube::{Resource, ResourceExt};
 
 use self::build::{Known, Manifests};
 use self::gather::Found;
 use self::identity::Identity;
-use self::rollout::{Broker, Decision};
+use self::names::Member;
+use self::rollout::Broker;
 use self::validate::ValidCluster;
 use super::{Context, Pass, PassError, run_pass};
-use crate::crd::{Cluster, ClusterDeletionPolicy, ClusterStatus, Restart};
+use crate::crd::{Cluster, ClusterDeletionPolicy, ClusterStatus};
 use crate::kube::apply::ApplyError;
 use crate::kube::events::Notice;
 use crate::kube::{finalizer, labels, status as kube_status};
@@ -56,21 +61,29 @@ async fn pass(context: &Context, cluster: &Cluster) -> Result<Pass, PassError> {
         return Ok(Pass { changed: true, again: NOW });
     }
     let found = gather::gather(context, &valid, &cluster.uid().unwrap_or_default()).await?;
-    let recorded = cluster.status.as_ref().and_then(|status| status.cluster_id.as_deref());
-    let cluster_id = match identity::decide(recorded, &found.claims, random()) {
-        Identity::Known(id) => id,
+    if let Some(words) = validate::leaves_behind(&valid, found.stateful_sets.values(), &found.claims) {
+        return refuse(context, cluster, "ScaleDownRefused", &words).await;
+    }
+    let before = cluster.status.clone().unwrap_or_default();
+    let voters = voters::choose(&valid.members(), &before.voters);
+    let cluster_id = match identity::decide(before.cluster_id.as_deref(), &found.claims, random()) {
+        Identity::Known(id) if voters == before.voters || cluster.spec.paused => id,
         Identity::Record(_) if cluster.spec.paused => String::new(),
-        Identity::Record(id) => {
-            write(context, cluster, &status::with_identity(cluster, &id, (context.now)())).await?;
+        Identity::Known(id) | Identity::Record(id) => {
+            write(context, cluster, &status::with_identity(cluster, &id, voters, (context.now)())).await?;
             return Ok(Pass { changed: true, again: NOW });
         }
         Identity::Conflict(words) => return refuse(context, cluster, "VolumeConflict", &words).await,
     };
-    let manifests = build::build(&valid, &known(&valid, &found, &cluster_id));
+    let manifests = build::build(&valid, &known(&valid, &found, &cluster_id, voters));
     let changed = match cluster.spec.paused {
         true => false,
         false => match apply::objects(context, &valid, &manifests, &found).await {
             Err(PassError::Apply(error @ ApplyError::Foreign { .. })) => {
+                return refuse(context, cluster, "InvalidSpec", &error.to_string()).await;
+            }
+            // What the API server finds invalid stays so until the spec changes: a node port that is taken, say.
+            Err(PassError::Apply(error)) if error.is_invalid() => {
                 return refuse(context, cluster, "InvalidSpec", &error.to_string()).await;
             }
             Err(PassError::Apply(ApplyError::Leaving { .. })) => {
@@ -80,20 +93,19 @@ async fn pass(context: &Context, cluster: &Cluster) -> Result<Pass, PassError> {
         },
     };
     let brokers = brokers(&valid, &found, &manifests);
-    let rolled = roll(context, cluster, &found, &brokers, changed).await?;
+    let operated = operations::operate(context, cluster, &valid, &found, &brokers, changed).await?;
     let status = status::status(&status::Seen {
         cluster,
         valid: &valid,
         found: &found,
         brokers: &brokers,
         cluster_id: &cluster_id,
-        restart: rolled.restart,
-        blocked: rolled.blocked,
+        operated: &operated,
         now: (context.now)(),
     });
     let pass = finish(context, cluster, status, changed).await?;
     // Last of all: a process that dies right after an event must have got further than the one before it.
-    if let Some(notice) = rolled.notice {
+    if let Some(notice) = operated.notice {
         context.events.publish(&cluster.object_ref(&()), &notice).await;
     }
     Ok(pass)
@@ -118,82 +130,28 @@ async fn finish(
     Ok(Pass { changed: changed || wrote, again })
 }
 
-/// What came of the rollout's decision.
-#[derive(Default)]
-struct Rolled {
-    /// The restart to record.
-    restart: Option<Restart>,
-    /// Why a restart may not begin.
-    blocked: Option<String>,
-    /// What to tell.
-    notice: Option<Notice>,
-}
-
-/// Act on the rollout's decision.
-async fn roll(
-    context: &Context,
-    cluster: &Cluster,
-    found: &Found,
-    brokers: &[Broker],
-    just_applied: bool,
-) -> Result<Rolled, PassError> {
-    let current = cluster.status.as_ref().and_then(|status| status.restart.clone());
-    // The StatefulSet's controller must have seen the new template, or it would bring back the old pod.
-    if cluster.spec.paused || just_applied || !template_seen(found) {
-        return Ok(Rolled { restart: current, ..Rolled::default() });
-    }
-    let namespace = cluster.namespace().unwrap_or_default();
-    let tell = |reason, restart: &Restart| {
-        let note = format!("broker {} ({}): {}", restart.broker, restart.pod, restart.reason);
-        Some(Notice::normal(reason, note).about_pod(&namespace, &restart.pod, &restart.pod_uid))
-    };
-    Ok(match rollout::decide(current.as_ref(), brokers) {
-        Decision::Nothing | Decision::Cancel => Rolled::default(),
-        Decision::Blocked(words) => Rolled { blocked: Some(words), ..Rolled::default() },
-        Decision::Wait(restart) | Decision::Begin(restart) => {
-            Rolled { restart: Some(restart), ..Rolled::default() }
-        }
-        Decision::Delete(restart) => {
-            apply::restart(context, &namespace, &restart).await?;
-            let notice = tell("BrokerRestarting", &restart);
-            Rolled { restart: Some(restart), notice, ..Rolled::default() }
-        }
-        Decision::Finish(restart) => {
-            Rolled { notice: tell("BrokerRestarted", &restart), ..Rolled::default() }
-        }
-    })
-}
-
-fn template_seen(found: &Found) -> bool {
-    found.stateful_set.as_ref().is_some_and(|set| {
-        set.status.as_ref().and_then(|status| status.observed_generation) >= set.metadata.generation
-    })
-}
-
+/// The brokers that have a pod.
 fn brokers(valid: &ValidCluster, found: &Found, manifests: &Manifests) -> Vec<Broker> {
-    let wanted = (0..valid.pool.replicas).map(|ordinal| valid.pod(ordinal));
-    wanted
-        .filter_map(|name| found.pods.iter().find(|found| found.pod.name_any() == name))
-        .map(|found| rollout::broker(&found.pod, found.report.as_ref(), &manifests.wanted))
-        .collect()
+    let describe = |member: &Member| {
+        let found = found.pods.iter().find(|found| found.pod.name_any() == member.pod)?;
+        Some(rollout::broker(member, &found.pod, found.report.as_ref(), &manifests.wanted[&member.id]))
+    };
+    valid.members().iter().filter_map(describe).collect()
 }
 
-fn known(valid: &ValidCluster, found: &Found, cluster_id: &str) -> Known {
-    let node_ports = valid
-        .listeners
-        .iter()
-        .filter_map(|listener| {
-            let service = found.services.get(&valid.listener_service(listener))?;
-            Some((listener.name.clone(), status::node_port(service)?))
-        })
-        .collect();
-    let claim_templates =
-        found.stateful_set.as_ref().and_then(|set| set.spec.as_ref()?.volume_claim_templates.clone()).map(
-            |claims| {
-                claims.into_iter().map(|claim| PersistentVolumeClaim { status: None, ..claim }).collect()
-            },
-        );
-    Known { cluster_id: cluster_id.into(), node_ports, claim_templates }
+fn known(valid: &ValidCluster, found: &Found, cluster_id: &str, voters: Vec<i32>) -> Known {
+    let port = |(name, service): (&String, _)| Some((name.clone(), status::node_port(service)?));
+    let claims = |(name, set): (&String, &StatefulSet)| {
+        let claims = set.spec.as_ref()?.volume_claim_templates.clone()?;
+        let without_status = |claim| PersistentVolumeClaim { status: None, ..claim };
+        Some((name.clone(), claims.into_iter().map(without_status).collect()))
+    };
+    Known {
+        cluster_id: cluster_id.into(),
+        voters: if valid.is_single() { Vec::new() } else { voters },
+        node_ports: found.services.iter().filter_map(port).collect(),
+        claim_templates: found.stateful_sets.iter().filter_map(claims).collect(),
+    }
 }
 
 /// Only a policy that deletes takes a finalizer: what keeps its data can then never hang a namespace.
@@ -219,22 +177,17 @@ async fn delete(context: &Context, cluster: &Cluster) -> Result<Pass, PassError>
         return release(context, cluster).await;
     }
     let namespace = cluster.namespace().unwrap_or_default();
-    let (set, pods, claims) = match validate::validate(cluster) {
-        Ok(valid) => {
-            let sets = Api::namespaced(context.client.clone(), &namespace);
-            let set: Option<StatefulSet> = sets
-                .get_opt(&valid.stateful_set())
-                .await
-                .map_err(PassError::api("reading the StatefulSet"))?;
-            let set =
-                set.filter(|set| set.owner_references().iter().any(|owner| owner.uid == valid.owner.uid));
-            let pods = gather::pod_count(context, &namespace, &valid.name).await?;
-            (set, pods, gather::claims(context, &namespace, &valid.name).await?)
-        }
+    let valid = match validate::validate(cluster) {
+        Ok(valid) => valid,
         Err(words) => return refuse(context, cluster, "InvalidSpec", &words).await,
     };
+    let sets = gather::stateful_sets(context, &valid).await?;
+    let ours = |set: &&StatefulSet| set.owner_references().iter().any(|owner| owner.uid == valid.owner.uid);
+    let set = sets.values().find(ours);
+    let pods = gather::pod_count(context, &namespace, &valid.name).await?;
+    let claims = gather::claims(context, &namespace, &valid.name).await?;
     let cluster_id = cluster.status.as_ref().and_then(|status| status.cluster_id.as_deref());
-    let step = deletion::decide(cluster.spec.deletion_policy, cluster_id, set.as_ref(), pods, &claims);
+    let step = deletion::decide(cluster.spec.deletion_policy, cluster_id, set, pods, &claims);
     if step == deletion::Step::Release {
         return release(context, cluster).await;
     }

@@ -30,6 +30,7 @@ pub async fn apply(
         Action::AlterConfig { change, .. } => {
             connection.ask("alterConfig", admin.alter_config(&wanted.name, change)).await
         }
+        Action::Reassign(replicas) => connection.ask("reassign", admin.reassign(replicas)).await,
     }?;
     exit_after_writes();
     context.events.publish(&topic.object_ref(&()), &notice(wanted, action)).await;
@@ -58,6 +59,10 @@ fn notice(wanted: &ValidTopic, action: &Action) -> Notice {
         }
         Action::AddPartitions { from, to } => {
             Notice::normal("TopicAltered", format!("topic {name}: partitions raised from {from} to {to}"))
+        }
+        Action::Reassign(replicas) => {
+            let note = format!("topic {name}: replicas of {} partitions are being moved", replicas.len());
+            Notice::normal("TopicAltered", note)
         }
         Action::AlterConfig { change, drift } => {
             let set = change.set.iter().map(|(key, value)| format!("{key}={value}"));

@@ -12,10 +12,11 @@ use kube::runtime::reflector::{ObjectRef, Store};
 
 use super::super::Context;
 use super::super::cluster::validate as cluster_validate;
-use super::plan::Actual;
+use super::plan::{self, Actual};
+use super::replicas::{self, Surroundings};
 use super::validate::ValidTopic;
-use crate::brokers::AdminError;
 use crate::brokers::connections::Connection;
+use crate::brokers::{ActualTopic, AdminError};
 use crate::crd::{Cluster, Topic};
 use crate::kube::conditions;
 
@@ -32,13 +33,15 @@ pub struct Caches {
 pub struct Found {
     /// The topic, or why it cannot be seen.
     pub actual: Actual,
+    /// What its replicas depend on.
+    pub surroundings: Surroundings,
     /// The brokers; `None` when there are none to ask.
     pub connection: Option<Arc<Connection>>,
 }
 
 /// Read everything.
 pub async fn gather(context: &Context, caches: &Caches, topic: &Topic, wanted: &ValidTopic) -> Found {
-    let alone = |actual| Found { actual, connection: None };
+    let alone = |actual| Found { actual, surroundings: Surroundings::default(), connection: None };
     // An empty cache says that nothing has been read yet, not that there is no Cluster: a finalizer would be
     // released and a topic left behind.
     if caches.clusters.wait_until_ready().await.is_err() || caches.topics.wait_until_ready().await.is_err() {
@@ -63,13 +66,43 @@ pub async fn gather(context: &Context, caches: &Caches, topic: &Topic, wanted: &
     };
     let connection = context.brokers.get(&cluster.uid().unwrap_or_default(), &valid.bootstrap());
     let answer = connection.ask("describeTopic", connection.admin().describe_topic(&wanted.name)).await;
+    let default_factor = valid.default_replication_factor();
+    let mut surroundings = Surroundings { default_factor, ..Surroundings::default() };
     let actual = match answer {
-        Ok(Some(topic)) => Actual::Present(topic),
+        Ok(Some(found)) => {
+            let is_moving = topic.status.as_ref().is_some_and(|status| status.reassignment.is_some());
+            let is_due = replicas::are_due(wanted.replication_factor, default_factor, &found.partitions);
+            let asked = match is_moving || is_due {
+                true => ask_surroundings(&connection, &wanted.name, &found, &mut surroundings).await,
+                false => Ok(()),
+            };
+            asked.map_or_else(unseen, |()| Actual::Present(found))
+        }
         Ok(None) => Actual::Absent,
-        Err(AdminError::Unreachable { silent_for, .. }) => Actual::Silent { silent_for },
-        Err(AdminError::Refused { message, .. }) => Actual::Refused(message),
+        Err(error) => unseen(error),
     };
-    Found { actual, connection: Some(connection) }
+    Found { actual, surroundings, connection: Some(connection) }
+}
+
+fn unseen(error: AdminError) -> Actual {
+    match error {
+        AdminError::Unreachable { silent_for, .. } => Actual::Silent { silent_for },
+        AdminError::Refused { message, .. } => Actual::Refused(message),
+    }
+}
+
+/// Which brokers could keep replicas, and which replicas are on their way.
+async fn ask_surroundings(
+    connection: &Connection,
+    name: &str,
+    topic: &ActualTopic,
+    surroundings: &mut Surroundings,
+) -> Result<(), AdminError> {
+    let admin = connection.admin();
+    surroundings.brokers = connection.ask("describeCluster", admin.cluster()).await?.brokers;
+    let moving = admin.reassignments(name, plan::count(topic));
+    surroundings.moving = connection.ask("listReassignments", moving).await?;
+    Ok(())
 }
 
 /// For how long the Cluster has not been available; `None` when it is.

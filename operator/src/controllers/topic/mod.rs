@@ -8,6 +8,7 @@ mod apply;
 pub mod deletion;
 pub mod gather;
 pub mod plan;
+pub mod replicas;
 pub mod status;
 pub mod validate;
 
@@ -71,11 +72,18 @@ async fn pass(context: &TopicContext, topic: &Topic) -> Result<Pass, PassError> 
     }
     let found = gather::gather(&context.common, &context.caches, topic, &wanted).await;
     let memory = status::memory(topic.status.as_ref());
-    let plan = plan::plan(&wanted, &memory, &found.actual, status::settled(topic));
+    let settled = status::settled(topic);
+    let plan = plan::plan(&wanted, &found.surroundings, &memory, &found.actual, settled);
     if plan.actions.is_empty() || plan.memory != memory {
         let status = status::status(topic, &wanted, &found.actual, &plan, (context.common.now)());
         let changed = write(context, topic, &status).await?;
-        let again = if plan.actions.is_empty() { pause(&found.actual) } else { NOW };
+        let again = match &plan {
+            Plan { actions, .. } if !actions.is_empty() => NOW,
+            // Replicas arrive, or the brokers for them do.
+            Plan { partitions_left: 1.., .. } => SOON,
+            Plan { ready: Some(Verdict { reason: "ReplicationChangeRefused", .. }), .. } => SOON,
+            _ => pause(&found.actual),
+        };
         return Ok(Pass { changed, again });
     }
     act(context, topic, &wanted, &found, &plan).await

@@ -9,8 +9,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::replicas::{self, Judgement, Surroundings};
 use super::validate::ValidTopic;
-use crate::brokers::{ActualTopic, ConfigChange, NewTopic};
+use crate::brokers::{ActualTopic, ConfigChange, NewTopic, Replicas};
 use crate::crd::{Adopt, RecreatePolicy, TopicIntent};
 use crate::kube::conditions::Verdict;
 
@@ -23,6 +24,8 @@ pub struct Memory {
     pub intent: Option<TopicIntent>,
     /// Keys that we have set.
     pub managed_config: BTreeSet<String>,
+    /// The replication factor to which replicas are being moved.
+    pub moving_to: Option<i32>,
 }
 
 /// What was found.
@@ -66,6 +69,8 @@ pub enum Action {
         /// True when the brokers' state moved away from a spec that had been carried out.
         drift: bool,
     },
+    /// Begin to move replicas.
+    Reassign(Replicas),
 }
 
 /// What to do, what to remember and what to say.
@@ -75,6 +80,8 @@ pub struct Plan {
     pub memory: Memory,
     /// What to do.
     pub actions: Vec<Action>,
+    /// Partitions that do not have their replicas yet.
+    pub partitions_left: i32,
     /// The condition Ready; `None` leaves it as it is.
     pub ready: Option<Verdict>,
 }
@@ -83,8 +90,14 @@ pub struct Plan {
 pub const SILENCE_TOLERATED: Duration = Duration::from_secs(20);
 
 /// Decide. `settled` is true when the present generation of the spec has been carried out before.
-pub fn plan(wanted: &ValidTopic, memory: &Memory, actual: &Actual, settled: bool) -> Plan {
-    let idle = |ready: Option<Verdict>| Plan { memory: memory.clone(), actions: Vec::new(), ready };
+pub fn plan(
+    wanted: &ValidTopic,
+    surroundings: &Surroundings,
+    memory: &Memory,
+    actual: &Actual,
+    settled: bool,
+) -> Plan {
+    let idle = |ready: Option<Verdict>| Plan::idle(memory, ready);
     let no = |reason, words: String| idle(Some(Verdict::no(reason, words)));
     match actual {
         Actual::NoCluster => {
@@ -100,7 +113,14 @@ pub fn plan(wanted: &ValidTopic, memory: &Memory, actual: &Actual, settled: bool
         }
         Actual::Refused(words) => no("BrokerUnreachable", words.clone()),
         Actual::Absent => absent(wanted, memory),
-        Actual::Present(topic) => present(wanted, memory, topic, settled),
+        Actual::Present(topic) => present(wanted, surroundings, memory, topic, settled),
+    }
+}
+
+impl Plan {
+    /// Nothing to do and nothing new to remember.
+    fn idle(memory: &Memory, ready: Option<Verdict>) -> Plan {
+        Plan { memory: memory.clone(), actions: Vec::new(), partitions_left: 0, ready }
     }
 }
 
@@ -110,11 +130,7 @@ fn absent(wanted: &ValidTopic, memory: &Memory) -> Plan {
     {
         let words =
             format!("the topic with id {id} was deleted; set recreatePolicy: recreate for a new, empty one");
-        return Plan {
-            memory: memory.clone(),
-            actions: Vec::new(),
-            ready: Some(Verdict::no("TopicLost", words)),
-        };
+        return Plan::idle(memory, Some(Verdict::no("TopicLost", words)));
     }
     let new = NewTopic {
         name: wanted.name.clone(),
@@ -127,18 +143,22 @@ fn absent(wanted: &ValidTopic, memory: &Memory) -> Plan {
             topic_id: None,
             intent: Some(TopicIntent::Create),
             managed_config: wanted.config.keys().cloned().collect(),
+            moving_to: None,
         },
         actions: vec![Action::Create(new)],
+        partitions_left: 0,
         ready: Some(Verdict::no("Creating", "the topic is being created")),
     }
 }
 
-fn present(wanted: &ValidTopic, memory: &Memory, topic: &ActualTopic, settled: bool) -> Plan {
-    let idle = |reason, words: String| Plan {
-        memory: memory.clone(),
-        actions: Vec::new(),
-        ready: Some(Verdict::no(reason, words)),
-    };
+fn present(
+    wanted: &ValidTopic,
+    surroundings: &Surroundings,
+    memory: &Memory,
+    topic: &ActualTopic,
+    settled: bool,
+) -> Plan {
+    let idle = |reason, words: String| Plan::idle(memory, Some(Verdict::no(reason, words)));
     let agrees = differences(wanted, topic).is_empty() && shape_difference(wanted, topic).is_none();
     let ours = match &memory.topic_id {
         Some(id) if *id == topic.id => true,
@@ -168,8 +188,14 @@ fn present(wanted: &ValidTopic, memory: &Memory, topic: &ActualTopic, settled: b
     managed.extend(wanted.config.keys().cloned());
     managed.retain(|key| wanted.config.contains_key(key) || change.reset.contains(key));
     let mut plan = Plan {
-        memory: Memory { topic_id: Some(topic.id.clone()), intent: None, managed_config: managed },
+        memory: Memory {
+            topic_id: Some(topic.id.clone()),
+            intent: None,
+            managed_config: managed,
+            moving_to: None,
+        },
         actions: Vec::new(),
+        partitions_left: 0,
         ready: Some(Verdict::yes("Ready", "the topic is as specified")),
     };
     if change != ConfigChange::default() {
@@ -177,7 +203,11 @@ fn present(wanted: &ValidTopic, memory: &Memory, topic: &ActualTopic, settled: b
         plan.actions.push(Action::AlterConfig { change, drift });
         plan.ready = Some(Verdict::no("Altering", "the topic's configuration is being changed"));
     }
-    shape(wanted, topic, &mut plan);
+    if count(topic) == wanted.partitions {
+        replicate(wanted, surroundings, topic, &mut plan);
+    } else {
+        shape(wanted, topic, &mut plan);
+    }
     plan
 }
 
@@ -193,7 +223,31 @@ fn refusal(wanted: &ValidTopic, topic: &ActualTopic) -> String {
     }
 }
 
-/// Partitions and replicas: growing needs permission, anything else is refused.
+/// Replicas: as many as wanted, or on their way.
+fn replicate(wanted: &ValidTopic, surroundings: &Surroundings, topic: &ActualTopic, plan: &mut Plan) {
+    let factor = replicas::factor(wanted.replication_factor, surroundings.default_factor);
+    let under_way = |left: i32| {
+        let words = format!("{left} of {} partitions are getting their {factor} replicas", count(topic));
+        Some(Verdict::no("ReplicationChangeInProgress", words))
+    };
+    match replicas::judge(&wanted.name, wanted.replication_factor, &topic.partitions, surroundings) {
+        Judgement::AsWanted => {}
+        Judgement::Moving(left) => {
+            (plan.memory.moving_to, plan.partitions_left, plan.ready) = (Some(factor), left, under_way(left));
+        }
+        Judgement::Move(moved) => {
+            let left = i32::try_from(moved.len()).unwrap_or(i32::MAX);
+            (plan.memory.moving_to, plan.partitions_left, plan.ready) = (Some(factor), left, under_way(left));
+            plan.actions.push(Action::Reassign(moved));
+        }
+        Judgement::TooFewBrokers(there) => {
+            let words = format!("{factor} replicas need {factor} brokers, and {there} are there");
+            plan.ready = Some(Verdict::no("ReplicationChangeRefused", words));
+        }
+    }
+}
+
+/// Partitions: growing needs permission, anything else is refused.
 fn shape(wanted: &ValidTopic, topic: &ActualTopic, plan: &mut Plan) {
     let have = count(topic);
     if have > wanted.partitions {
@@ -208,14 +262,9 @@ fn shape(wanted: &ValidTopic, topic: &ActualTopic, plan: &mut Plan) {
             wanted.partitions
         );
         plan.ready = Some(Verdict::no("PartitionIncreaseRefused", words));
-    } else if have < wanted.partitions {
+    } else {
         plan.actions.push(Action::AddPartitions { from: have, to: wanted.partitions });
         plan.ready = Some(Verdict::no("Altering", "partitions are being added"));
-    } else if let Some(words) = shape_difference(wanted, topic) {
-        plan.ready = Some(Verdict::no(
-            "ReplicationChangeRefused",
-            format!("{words}: reassignment is not supported yet"),
-        ));
     }
 }
 
@@ -236,7 +285,8 @@ pub fn count(topic: &ActualTopic) -> i32 {
 
 /// Replication factor as observed: the smallest of all partitions.
 pub fn replication_factor(topic: &ActualTopic) -> Option<i32> {
-    topic.partitions.iter().map(|partition| partition.replicas).min()
+    let factors = topic.partitions.iter().map(|partition| partition.replicas.len());
+    factors.min().and_then(|factor| i32::try_from(factor).ok())
 }
 
 /// Keys whose value in effect differs from the spec, with that value.

@@ -10,7 +10,7 @@ use k8s_openapi::jiff::Timestamp;
 use super::plan::{self, Actual, Memory, Plan};
 use super::validate::ValidTopic;
 use crate::brokers::ActualTopic;
-use crate::crd::{BrokerLeaders, TOPIC_CONDITIONS, Topic, TopicStatus};
+use crate::crd::{BrokerLeaders, TOPIC_CONDITIONS, Topic, TopicReassignment, TopicStatus};
 use crate::kube::conditions::{self, Verdict};
 
 /// What is remembered in a status.
@@ -19,6 +19,7 @@ pub fn memory(status: Option<&TopicStatus>) -> Memory {
         topic_id: status.topic_id.clone(),
         intent: status.intent,
         managed_config: status.managed_config.iter().cloned().collect(),
+        moving_to: status.reassignment.map(|reassignment| reassignment.replication_factor),
     })
 }
 
@@ -45,6 +46,10 @@ pub fn status(
     status.topic_id = plan.memory.topic_id.clone();
     status.intent = plan.memory.intent;
     status.managed_config = plan.memory.managed_config.iter().cloned().collect();
+    status.reassignment = plan.memory.moving_to.map(|replication_factor| TopicReassignment {
+        replication_factor,
+        partitions_left: plan.partitions_left,
+    });
     status.conflicts_with = match actual {
         Actual::Conflict(other) => Some(other.clone()),
         _ => None,
@@ -81,7 +86,7 @@ fn observe(status: &mut TopicStatus, wanted: &ValidTopic, found: &ActualTopic) {
     }
     status.partitions = Some(plan::count(found));
     status.replication_factor = plan::replication_factor(found);
-    status.under_replicated = counted(|partition| partition.in_sync < partition.replicas);
+    status.under_replicated = counted(|partition| partition.in_sync.len() < partition.replicas.len());
     status.offline = counted(|partition| partition.leader.is_none());
     status.leaders = leaders.into_iter().map(|(broker, leaders)| BrokerLeaders { broker, leaders }).collect();
     status.config_differences = plan::differences(wanted, found);
@@ -100,6 +105,7 @@ fn forget(status: &mut TopicStatus) {
 mod tests {
     use serde_json::json;
 
+    use super::super::replicas::Surroundings;
     use super::super::validate::tests::topic as topic_of;
     use super::super::validate::validate;
     use super::*;
@@ -109,15 +115,19 @@ mod tests {
     fn what_is_observed_is_said_and_the_value_is_stable() {
         let mut topic = topic_of(json!({}));
         let wanted = validate(&topic).unwrap();
-        let partition = |leader, in_sync| ActualPartition { leader, replicas: 2, in_sync };
+        let partition = |leader, in_sync: &[i32]| ActualPartition {
+            leader,
+            replicas: vec![0, 1],
+            in_sync: in_sync.to_vec(),
+        };
         let found = ActualTopic {
             id: "A".into(),
-            partitions: vec![partition(Some(1), 2), partition(Some(0), 1), partition(None, 0)],
+            partitions: vec![partition(Some(1), &[0, 1]), partition(Some(0), &[0]), partition(None, &[])],
             ..ActualTopic::default()
         };
         let actual = Actual::Present(found);
-        let plan =
-            plan::plan(&wanted, &Memory { topic_id: Some("A".into()), ..Memory::default() }, &actual, false);
+        let memory = Memory { topic_id: Some("A".into()), ..Memory::default() };
+        let plan = plan::plan(&wanted, &Surroundings::default(), &memory, &actual, false);
         let now = Timestamp::from_second(5).unwrap();
         let first = status(&topic, &wanted, &actual, &plan, now);
         assert_eq!((first.partitions, first.replication_factor), (Some(3), Some(2)));

@@ -8,7 +8,8 @@ use super::super::gather::FoundPod;
 use super::super::validate::tests::cluster as cluster_of;
 use super::super::validate::validate;
 use super::*;
-use crate::brokers::ActualCluster;
+use crate::brokers::{ActualBroker, ActualCluster};
+use crate::crd::Restart;
 
 fn nothing() -> Found {
     Found {
@@ -16,22 +17,24 @@ fn nothing() -> Found {
         config_map: None,
         services: BTreeMap::new(),
         disruption_budget: None,
-        stateful_set: None,
+        network_policy: None,
+        stateful_sets: BTreeMap::new(),
         pods: Vec::new(),
         claims: Vec::new(),
         cluster: None,
+        internal_topics: Vec::new(),
     }
 }
 
 fn serving(report: BrokerReport) -> Found {
     let pod = serde_json::from_value(json!({ "metadata": { "name": "events-main-0" } })).unwrap();
     Found {
-        stateful_set: Some(Default::default()),
+        stateful_sets: BTreeMap::from([("events-main".into(), Default::default())]),
         pods: vec![FoundPod { pod, report: Some(report) }],
         cluster: Some(Ok(ActualCluster {
             cluster_id: "id".into(),
             controller_id: Some(0),
-            brokers: vec![0],
+            brokers: vec![ActualBroker::default()],
         })),
         ..nothing()
     }
@@ -61,6 +64,10 @@ fn report() -> BrokerReport {
 }
 
 fn judge(cluster: &Cluster, found: &Found, brokers: &[Broker], restart: Option<Restart>) -> ClusterStatus {
+    operated(cluster, found, brokers, &Operated { restart, ..Operated::default() })
+}
+
+fn operated(cluster: &Cluster, found: &Found, brokers: &[Broker], operated: &Operated) -> ClusterStatus {
     let valid = validate(cluster).unwrap();
     status(&Seen {
         cluster,
@@ -68,8 +75,7 @@ fn judge(cluster: &Cluster, found: &Found, brokers: &[Broker], restart: Option<R
         found,
         brokers,
         cluster_id: "id",
-        restart,
-        blocked: None,
+        operated,
         now: Timestamp::from_second(100).unwrap(),
     })
 }
@@ -95,6 +101,13 @@ fn a_serving_cluster_is_ready_and_its_status_is_stable() {
         status,
         "nothing new, nothing to write"
     );
+}
+
+#[test]
+fn an_edit_that_no_broker_runs_yet_is_not_ready() {
+    let behind = Broker { restart_needed: Some("configuration or listeners changed".into()), ..running() };
+    let status = judge(&cluster_of(json!({})), &serving(report()), &[behind], None);
+    assert_eq!(reason(&status, "Ready"), ("False", "RollingRestart"));
 }
 
 #[test]
@@ -161,4 +174,51 @@ fn a_refused_spec_keeps_what_was_known() {
     assert_eq!(reason(&status, "Ready"), ("False", "InvalidSpec"));
     assert_eq!(reason(&status, "Available"), ("True", "Available"));
     assert_eq!(status.cluster_id.as_deref(), Some("id"));
+}
+
+/// A Cluster of three whose brokers 0 and 1 serve, and what is said about the third.
+fn three(third: Broker, registered: i32, operation: &Operated) -> ClusterStatus {
+    let pool = json!({ "name": "main", "replicas": 3, "storage": { "size": "1Gi" } });
+    let mut cluster = cluster_of(json!({ "pools": [pool] }));
+    let with_id = |id| ActualBroker { id, rack: Some(format!("z{id}")), ..ActualBroker::default() };
+    let mut found = serving(report());
+    let answer = ActualCluster {
+        cluster_id: "id".into(),
+        controller_id: Some(1),
+        brokers: (0..registered).map(with_id).collect(),
+    };
+    found.cluster = Some(Ok(answer));
+    let second = Broker { id: 1, pod: "events-main-1".into(), ..running() };
+    let third = Broker { id: 2, pod: "events-main-2".into(), ..third };
+    cluster.status = Some(ClusterStatus { voters: vec![0, 1, 2], ..ClusterStatus::default() });
+    operated(&cluster, &found, &[running(), second, third], operation)
+}
+
+#[test]
+fn each_broker_of_three_is_described() {
+    let status = three(running(), 3, &Operated::default());
+    assert_eq!(reason(&status, "Ready"), ("True", "Ready"));
+    assert_eq!((status.ready_brokers.as_deref(), status.controller_id), (Some("3/3"), Some(1)));
+    let ids: Vec<_> = status.brokers.iter().map(|broker| (broker.id, broker.rack.as_deref())).collect();
+    assert_eq!(ids, [(0, Some("z0")), (1, Some("z1")), (2, Some("z2"))]);
+    assert_eq!(status.voters, [0, 1, 2], "remembered");
+}
+
+#[test]
+fn of_three_one_that_joins_is_told_from_one_that_is_away() {
+    let absent = || Broker { ready: false, state: BrokerState::Starting, ..running() };
+    let joining = three(absent(), 2, &Operated::default());
+    assert_eq!((reason(&joining, "Ready"), reason(&joining, "Degraded").0), (("False", "Creating"), "False"));
+    let away = three(absent(), 3, &Operated::default());
+    assert_eq!(reason(&away, "Ready"), ("False", "BrokerUnreachable"));
+    assert_eq!(reason(&away, "Available").0, "True", "clients are served all the same");
+}
+
+#[test]
+fn a_roll_goes_on_until_nobody_needs_a_restart() {
+    let behind = Broker { restart_needed: Some("image changes".into()), ..running() };
+    let between = three(behind, 3, &Operated::default());
+    assert_eq!(reason(&between, "Ready"), ("False", "RollingRestart"));
+    let growing = Operated { replicating: 50, ..Operated::default() };
+    assert_eq!(reason(&three(running(), 3, &growing), "Ready"), ("False", "ReplicationChangeInProgress"));
 }

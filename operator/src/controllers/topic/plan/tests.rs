@@ -5,7 +5,21 @@ use serde_json::json;
 use super::super::validate::tests::topic as topic_of;
 use super::super::validate::validate;
 use super::*;
-use crate::brokers::{ActualPartition, ConfigValue};
+use crate::brokers::{ActualBroker, ActualPartition, ConfigValue};
+
+/// The decision in a cluster of one broker, where nothing depends on the surroundings.
+fn plan(wanted: &ValidTopic, memory: &Memory, actual: &Actual, settled: bool) -> Plan {
+    super::plan(wanted, &of_brokers(1), memory, actual, settled)
+}
+
+fn of_brokers(count: i32) -> Surroundings {
+    let broker = |id| ActualBroker { id, ..ActualBroker::default() };
+    Surroundings { default_factor: 1, brokers: (0..count).map(broker).collect(), ..Surroundings::default() }
+}
+
+fn partition(replicas: &[i32]) -> ActualPartition {
+    ActualPartition { leader: Some(0), replicas: replicas.to_vec(), in_sync: vec![0] }
+}
 
 fn wanted(spec: serde_json::Value) -> ValidTopic {
     validate(&topic_of(spec)).unwrap()
@@ -20,18 +34,14 @@ fn actual(id: &str, partitions: usize, config: &[(&str, &str)]) -> ActualTopic {
         ("segment.bytes".to_owned(), ConfigValue { value: "1073741824".into(), overridden: false }),
     ]);
     all.extend(config.iter().map(overridden));
-    ActualTopic {
-        id: id.into(),
-        partitions: vec![ActualPartition { leader: Some(0), replicas: 1, in_sync: 1 }; partitions],
-        config: all,
-    }
+    ActualTopic { id: id.into(), partitions: vec![partition(&[0]); partitions], config: all }
 }
 
 fn ours(id: &str, managed: &[&str]) -> Memory {
     Memory {
         topic_id: Some(id.into()),
-        intent: None,
         managed_config: managed.iter().map(|key| (*key).to_owned()).collect(),
+        ..Memory::default()
     }
 }
 
@@ -96,10 +106,31 @@ fn partitions_grow_only_with_permission_and_never_shrink() {
 }
 
 #[test]
-fn another_replication_factor_is_refused_in_words() {
+fn another_replication_factor_is_recorded_then_begun_then_watched() {
+    let wanted = wanted(json!({ "partitions": 1, "replicationFactor": 3 }));
+    let mut around = of_brokers(3);
+    let first = super::plan(&wanted, &around, &ours("A", &[]), &present("A", 1, &[]), true);
+    assert_eq!((first.memory.moving_to, first.partitions_left), (Some(3), 1));
+    let [Action::Reassign(moved)] = &first.actions[..] else { panic!("{:?}", first.actions) };
+    let again = super::plan(&wanted, &around, &first.memory, &present("A", 1, &[]), true);
+    assert_eq!(again, first, "recorded, and now it is carried out");
+
+    let mut topic = actual("A", 1, &[]);
+    topic.partitions[0].replicas = moved[&("orders".to_owned(), 0)].clone();
+    around.moving.insert(0, vec![]);
+    let under_way = super::plan(&wanted, &around, &first.memory, &Actual::Present(topic.clone()), true);
+    assert_eq!((reason(&under_way), under_way.actions.len()), ("ReplicationChangeInProgress", 0));
+    around.moving.clear();
+    let done = super::plan(&wanted, &around, &first.memory, &Actual::Present(topic), true);
+    assert_eq!((reason(&done), done.memory.moving_to), ("Ready", None));
+}
+
+#[test]
+fn more_replicas_than_brokers_are_refused_in_words() {
     let wanted = wanted(json!({ "replicationFactor": 3 }));
     let refused = plan(&wanted, &ours("A", &[]), &present("A", 3, &[]), true);
-    assert_eq!(reason(&refused), "ReplicationChangeRefused");
+    assert_eq!((reason(&refused), refused.actions.len()), ("ReplicationChangeRefused", 0));
+    assert!(refused.ready.unwrap().message.contains("need 3 brokers, and 1 are there"));
 }
 
 #[test]
