@@ -13,10 +13,15 @@ use logspine_protocol::error::ErrorCode;
 use logspine_protocol::frame::{decode_response_header, encode_request};
 use logspine_protocol::messages::api_versions::ApiVersionsRequest;
 use logspine_protocol::messages::create_partitions::{CreatePartitionsRequest, CreatePartitionsTopic};
-use logspine_protocol::messages::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
+use logspine_protocol::messages::create_topics::{
+    CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
+};
 use logspine_protocol::messages::delete_topics::{DeleteTopicState, DeleteTopicsRequest};
+use logspine_protocol::messages::describe_quorum::{DescribeQuorumRequest, PartitionData, TopicData};
 use logspine_protocol::messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
-use logspine_protocol::messages::metadata::{MetadataRequest, MetadataRequestTopic};
+use logspine_protocol::messages::metadata::{
+    MetadataRequest, MetadataRequestTopic, MetadataResponsePartition,
+};
 use logspine_protocol::types::TopicId;
 use logspine_protocol::wire::{Message, Reader, Request};
 
@@ -26,8 +31,18 @@ pub const CLIENT_ID: &str = "kblast";
 const TOPIC_WITHIN: Duration = Duration::from_secs(300);
 /// Kafka refuses more than ten thousand metadata records at once.
 const PARTITIONS_AT_ONCE: u32 = 5000;
+const ASK_AGAIN_AFTER: Duration = Duration::from_millis(20);
 const ANSWER_WITHIN: Duration = Duration::from_secs(300);
 const ANSWER_BYTES_MAX: usize = 256 << 20;
+
+/// Where the replicas of a topic are.
+#[derive(Debug, Clone)]
+pub enum Replicas {
+    /// So many of each partition, where the cluster puts them.
+    Anywhere(i16),
+    /// Every partition on these brokers, the first of which leads.
+    On(Vec<i32>),
+}
 
 /// A topic that can be produced to.
 #[derive(Debug, Clone)]
@@ -93,25 +108,50 @@ impl Broker {
         Ok(M::Response::decode_static(&mut reader, version)?)
     }
 
-    /// Makes a topic with one replica, unless it is there; returns it when it can be used.
+    /// Makes a topic, unless it is there; returns it when it can be used.
     pub fn ensure_topic(
         &mut self,
         name: &str,
         partitions: u32,
+        replicas: &Replicas,
         configs: &[(String, String)],
     ) -> anyhow::Result<Topic> {
+        let asked = Instant::now();
+        self.make_topic(name, partitions, replicas, configs)?;
+        self.wait_for_topic(name, asked)
+    }
+
+    /// Makes a topic, unless it is there.
+    pub fn make_topic(
+        &mut self,
+        name: &str,
+        partitions: u32,
+        replicas: &Replicas,
+        configs: &[(String, String)],
+    ) -> anyhow::Result<()> {
         let config = |(name, value): &(String, String)| CreatableTopicConfig {
             name: name.clone().into(),
             value: Some(value.clone().into()),
         };
+        let at_once = i32::try_from(partitions.min(PARTITIONS_AT_ONCE))?;
+        // Kafka wants the counts left open where brokers are named.
+        let (num_partitions, replication_factor, assignments) = match replicas {
+            Replicas::Anywhere(count) => (at_once, *count, Vec::new()),
+            Replicas::On(brokers) => {
+                let assignment = |partition_index| CreatableReplicaAssignment {
+                    partition_index,
+                    broker_ids: brokers.clone(),
+                };
+                (-1, -1, (0..at_once).map(assignment).collect())
+            }
+        };
         let topic = CreatableTopic {
             name: name.into(),
-            num_partitions: i32::try_from(partitions.min(PARTITIONS_AT_ONCE))?,
-            replication_factor: 1,
+            num_partitions,
+            replication_factor,
+            assignments,
             configs: configs.iter().map(config).collect(),
-            ..CreatableTopic::default()
         };
-        let asked = Instant::now();
         let answer = self.call(&CreateTopicsRequest {
             topics: vec![topic],
             timeout_ms: i32::try_from(TOPIC_WITHIN.as_millis())?,
@@ -119,8 +159,8 @@ impl Broker {
         })?;
         let result = answer.topics.first().context("no answer about the topic")?;
         match refusal(result.error_code) {
-            ErrorCode::None => self.grow_topic(name, partitions)?,
-            ErrorCode::TopicAlreadyExists => {}
+            ErrorCode::None => self.grow_topic(name, partitions),
+            ErrorCode::TopicAlreadyExists => Ok(()),
             error => {
                 bail!(
                     "topic {name}: {} {}",
@@ -129,7 +169,6 @@ impl Broker {
                 )
             }
         }
-        self.wait_for_topic(name, asked)
     }
 
     /// The rest of a topic's partitions, a few thousand at a time.
@@ -153,26 +192,51 @@ impl Broker {
 
     fn wait_for_topic(&mut self, name: &str, asked: Instant) -> anyhow::Result<Topic> {
         loop {
+            let (id, partitions) = self.wait_for_partitions(name, |partition| partition.leader_id >= 0)?;
+            let mut topic = Topic { name: name.to_owned(), id, partitions, ready_s: 0.0 };
+            // A leader is named before it serves: its log is asked for until it answers.
+            if self.end_offsets(&topic).is_ok() {
+                topic.ready_s = asked.elapsed().as_secs_f64();
+                return Ok(topic);
+            }
+            ensure!(asked.elapsed() < TOPIC_WITHIN, "topic {name} has leaders that do not serve");
+            std::thread::sleep(ASK_AGAIN_AFTER);
+        }
+    }
+
+    /// Waits until every partition of the topic is as wanted; its id and their number.
+    pub fn wait_for_partitions(
+        &mut self,
+        name: &str,
+        is_as_wanted: impl Fn(&MetadataResponsePartition) -> bool,
+    ) -> anyhow::Result<(TopicId, u32)> {
+        let asked = Instant::now();
+        loop {
             let topic = MetadataRequestTopic { name: Some(name.into()), ..MetadataRequestTopic::default() };
             let request = MetadataRequest { topics: Some(vec![topic]), ..MetadataRequest::default() };
             let answer = self.call(&request)?;
             let topic = answer.topics.first().context("no metadata of the topic")?;
-            let is_ready = topic.error_code == 0
+            if topic.error_code == 0
                 && !topic.partitions.is_empty()
-                && topic.partitions.iter().all(|partition| partition.leader_id >= 0);
-            if is_ready {
-                let partitions = u32::try_from(topic.partitions.len())?;
-                let id = topic.topic_id;
-                let mut topic = Topic { name: name.to_owned(), id, partitions, ready_s: 0.0 };
-                // A leader is named before it serves: its log is asked for until it answers.
-                if self.end_offsets(&topic).is_ok() {
-                    topic.ready_s = asked.elapsed().as_secs_f64();
-                    return Ok(topic);
-                }
+                && topic.partitions.iter().all(&is_as_wanted)
+            {
+                return Ok((topic.topic_id, u32::try_from(topic.partitions.len())?));
             }
-            ensure!(asked.elapsed() < TOPIC_WITHIN, "topic {name} has partitions without a leader");
-            std::thread::sleep(Duration::from_millis(20));
+            ensure!(
+                asked.elapsed() < TOPIC_WITHIN,
+                "topic {name} has partitions that nobody leads as wanted"
+            );
+            std::thread::sleep(ASK_AGAIN_AFTER);
         }
+    }
+
+    /// The id of the active controller.
+    pub fn controller(&mut self) -> anyhow::Result<i32> {
+        let partitions = vec![PartitionData { partition_index: 0 }];
+        let topics = vec![TopicData { topic_name: "__cluster_metadata".into(), partitions }];
+        let answer = self.call(&DescribeQuorumRequest { topics })?;
+        let partition = answer.topics.first().and_then(|topic| topic.partitions.first());
+        partition.map(|partition| partition.leader_id).context("no answer about the quorum")
     }
 
     /// Deletes a topic; one that is not there is as good.

@@ -3,6 +3,7 @@
 //! Invariants: a default is the workload that most people mean; every subcommand makes its topic if it is not there.
 //! Called by main.rs.
 
+mod cluster;
 mod commands;
 
 use std::time::Duration;
@@ -43,6 +44,12 @@ enum Command {
         #[arg(short, long, default_value = "kblast")]
         topic: String,
     },
+    /// Make a topic on several brokers, and wait until every replica is in sync
+    Topic(cluster::Topic),
+    /// Wait until nothing of a topic is led by a broker that has gone
+    Handover(cluster::Handover),
+    /// Which broker is the active controller
+    Controller(cluster::Controller),
     /// What this machine can do at best: probes without a broker
     #[command(subcommand)]
     Floor(floor::Probe),
@@ -59,6 +66,9 @@ pub struct Target {
     /// Partitions of the topic when it has to be made
     #[arg(short, long, default_value_t = 1)]
     pub partitions: u32,
+    /// Brokers that hold every partition of the topic when it has to be made, the leader first: the one of --bootstrap
+    #[arg(long, value_delimiter = ',', value_name = "IDS")]
+    pub replicas: Vec<i32>,
     /// Settings of the topic when it has to be made, such as flush.messages=1
     #[arg(long, value_name = "KEY=VALUE", value_parser = key_value)]
     pub config: Vec<(String, String)>,
@@ -74,9 +84,9 @@ pub struct Target {
     /// End the window earlier, after so many requests
     #[arg(long, default_value_t = u64::MAX)]
     pub requests: u64,
-    /// The broker's process: its processor time, memory and switches are reported
+    /// The broker's process: its processor time, memory and switches are reported; several count as one
     #[arg(long)]
-    pub pid: Option<u32>,
+    pub pid: Vec<u32>,
     /// Stay on this processor
     #[arg(long)]
     pub cpu: Option<usize>,
@@ -116,6 +126,9 @@ impl Cli {
                 Broker::connect(&bootstrap)?.delete_topic(&topic)?;
                 return Ok("{}".to_owned());
             }
+            Command::Topic(command) => return command.run(),
+            Command::Handover(command) => return command.run(),
+            Command::Controller(command) => return command.run(),
             Command::Produce(command) => command.run()?,
             Command::Fetch(command) => command.run()?,
             Command::Fanout(command) => command.run()?,

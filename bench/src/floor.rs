@@ -5,6 +5,7 @@
 
 mod append;
 mod commit;
+mod directories;
 mod hiccups;
 mod idle;
 mod ingest;
@@ -62,6 +63,13 @@ pub enum Probe {
         #[arg(long)]
         fallocate: bool,
     },
+    /// Directories as partitions have them, and one sync for all
+    Directories {
+        #[command(flatten)]
+        options: Options,
+        #[arg(long, default_value_t = 60_000)]
+        count: u32,
+    },
 }
 
 #[derive(clap::Args)]
@@ -93,6 +101,7 @@ impl Probe {
             Probe::Sendfile(options) => sendfile::run(options),
             Probe::Ingest { options, request_bytes, append } => ingest::run(options, *request_bytes, *append),
             Probe::Commit { options, batches } => commit::run(options, *batches),
+            Probe::Directories { options, count } => directories::run(options, *count),
             Probe::Rtt(options) => rtt::run(options),
             Probe::Idle(options) => idle::run(options),
             Probe::Hiccups(options) => hiccups::run(options),

@@ -10,6 +10,7 @@ mod ledger;
 mod link;
 mod poll;
 mod producer;
+mod rest;
 
 use std::time::{Duration, Instant};
 
@@ -27,6 +28,7 @@ pub use ledger::Ledger;
 use link::Link;
 use poll::{Poll, Token};
 use producer::Producer;
+pub use rest::watch_at_rest;
 
 /// How long answers are waited for after the window.
 const DRAIN: Duration = Duration::from_secs(10);
@@ -71,8 +73,8 @@ pub struct Load {
     pub produce: Option<Produce>,
     pub fetch: Option<Fetch>,
     pub window: Window,
-    /// The broker's process, to be observed.
-    pub broker_process: Option<u32>,
+    /// The broker's process, or those of its cluster, to be observed.
+    pub broker_processes: Vec<u32>,
 }
 
 /// A connection with a part to play.
@@ -203,7 +205,7 @@ impl<'a> Run<'a> {
         let now_ns = self.now_ns();
         let window = self.load.window;
         if self.begun.is_none() && now_ns >= window.warm_up.as_nanos() as u64 {
-            self.begun = Some(Sample::take(self.load.broker_process)?);
+            self.begun = Some(Sample::take(&self.load.broker_processes)?);
             // What is due from here on counts, however long the reading of the counters took.
             self.ledger.begin(window.warm_up.as_nanos() as u64);
         }
@@ -212,7 +214,7 @@ impl<'a> Run<'a> {
         let is_late = now_ns >= (window.warm_up + window.length).as_nanos() as u64;
         if self.begun.is_some() && self.ended.is_none() && (is_full || is_late) {
             self.ledger.end(now_ns);
-            self.ended = Some(Sample::take(self.load.broker_process)?);
+            self.ended = Some(Sample::take(&self.load.broker_processes)?);
         }
         let Some(ended_ns) = self.ledger.ended_ns() else { return Ok(false) };
         let is_answered = self.schedule.is_none() || self.lanes.iter().all(Lane::is_answered);
@@ -224,9 +226,8 @@ impl<'a> Run<'a> {
         for lane in &mut self.lanes {
             lane.give_up(now_ns, &mut self.ledger);
         }
-        let process = self.load.broker_process;
         let (begun, ended) = self.begun.zip(self.ended).context("the window never opened")?;
-        let observed: Observed = begun.until(&ended, process)?;
+        let observed: Observed = begun.until(&ended, &self.load.broker_processes)?;
         let seconds = observed.seconds;
         let produced = self.load.produce.is_some().then(|| self.ledger.produced.clone().rated(seconds));
         let fetched = self.load.fetch.is_some().then(|| self.ledger.fetched.clone().rated(seconds));
@@ -242,6 +243,7 @@ impl<'a> Run<'a> {
             produced,
             fetched,
             idle,
+            at_rest: None,
             observed,
         })
     }

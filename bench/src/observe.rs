@@ -1,4 +1,5 @@
-//! What the kernel says about the broker's process and the machine, at the two ends of the measured window.
+//! What the kernel says about the broker's process and the machine, at the two ends of the measured window. The processes
+//! of a cluster count as one.
 //!
 //! Invariants: read only twice a run, never inside the window; a process that started or ended in between is
 //! counted as foreign. Fields: proc(5). Called by the load's loop.
@@ -74,22 +75,22 @@ pub struct Memory {
 }
 
 impl Sample {
-    pub fn take(broker: Option<u32>) -> anyhow::Result<Sample> {
+    pub fn take(brokers: &[u32]) -> anyhow::Result<Sample> {
         Ok(Sample {
             at: Instant::now(),
-            broker: broker.map(Process::read).transpose()?,
+            broker: (!brokers.is_empty()).then(|| Process::read(brokers)).transpose()?,
             machine: Machine::read()?,
             client_cpu_s: own_cpu_s(),
         })
     }
 
-    pub fn until(&self, end: &Sample, broker: Option<u32>) -> anyhow::Result<Observed> {
-        let cost = match (&self.broker, &end.broker, broker) {
-            (Some(from), Some(to), Some(id)) => {
+    pub fn until(&self, end: &Sample, brokers: &[u32]) -> anyhow::Result<Observed> {
+        let cost = match (&self.broker, &end.broker) {
+            (Some(from), Some(to)) => {
                 let (user_s, system_s) = (to.user_s - from.user_s, to.system_s - from.system_s);
                 let voluntary_switches = to.voluntary_switches.saturating_sub(from.voluntary_switches);
                 let involuntary_switches = to.involuntary_switches.saturating_sub(from.involuntary_switches);
-                let memory = Memory::read(id)?;
+                let memory = Memory::read(brokers)?;
                 let cpu_s = user_s + system_s;
                 Some(BrokerCost { cpu_s, user_s, system_s, voluntary_switches, involuntary_switches, memory })
             }
@@ -112,15 +113,20 @@ impl Sample {
 }
 
 impl Process {
-    fn read(id: u32) -> anyhow::Result<Process> {
-        let stat = read(&format!("/proc/{id}/stat"))?;
-        let (_, user_s, system_s) = parent_and_times(&stat).context("the kernel's stat line is too short")?;
-        let mut process = Process { user_s, system_s, ..Process::default() };
-        for task in std::fs::read_dir(format!("/proc/{id}/task"))?.flatten() {
-            // A thread may end between the listing and the reading.
-            let Ok(status) = std::fs::read_to_string(task.path().join("status")) else { continue };
-            process.voluntary_switches += number(&status, "voluntary_ctxt_switches:").unwrap_or(0);
-            process.involuntary_switches += number(&status, "nonvoluntary_ctxt_switches:").unwrap_or(0);
+    /// The sum over these.
+    fn read(ids: &[u32]) -> anyhow::Result<Process> {
+        let mut process = Process::default();
+        for id in ids {
+            let stat = read(&format!("/proc/{id}/stat"))?;
+            let times = parent_and_times(&stat).context("the kernel's stat line is too short")?;
+            process.user_s += times.1;
+            process.system_s += times.2;
+            for task in std::fs::read_dir(format!("/proc/{id}/task"))?.flatten() {
+                // A thread may end between the listing and the reading.
+                let Ok(status) = std::fs::read_to_string(task.path().join("status")) else { continue };
+                process.voluntary_switches += number(&status, "voluntary_ctxt_switches:").unwrap_or(0);
+                process.involuntary_switches += number(&status, "nonvoluntary_ctxt_switches:").unwrap_or(0);
+            }
         }
         Ok(process)
     }
@@ -140,10 +146,16 @@ impl Machine {
 }
 
 impl Memory {
-    pub fn read(process: u32) -> anyhow::Result<Memory> {
-        let status = read(&format!("/proc/{process}/status"))?;
-        let bytes = |field| number(&status, field).map_or(0, |kib| kib * 1024);
-        Ok(Memory { rss_bytes: bytes("VmRSS:"), peak_rss_bytes: bytes("VmHWM:") })
+    /// The sum over these.
+    pub fn read(ids: &[u32]) -> anyhow::Result<Memory> {
+        let mut memory = Memory::default();
+        for id in ids {
+            let status = read(&format!("/proc/{id}/status"))?;
+            let bytes = |field| number(&status, field).map_or(0, |kib| kib * 1024);
+            memory.rss_bytes += bytes("VmRSS:");
+            memory.peak_rss_bytes += bytes("VmHWM:");
+        }
+        Ok(memory)
     }
 }
 
@@ -200,14 +212,13 @@ mod tests {
 
     #[test]
     fn a_busy_thread_of_this_process_is_seen_as_the_broker_s() {
-        let id = std::process::id();
-        let from = Sample::take(Some(id)).expect("our own counters");
+        let ids = [std::process::id()];
+        let from = Sample::take(&ids).expect("our own counters");
         let busy_until = own_cpu_s() + 0.3;
         while own_cpu_s() < busy_until {
             std::hint::black_box(0_u64.wrapping_mul(3));
         }
-        let observed =
-            from.until(&Sample::take(Some(id)).expect("counters"), Some(id)).expect("a difference");
+        let observed = from.until(&Sample::take(&ids).expect("counters"), &ids).expect("a difference");
         let broker = observed.broker.expect("a cost");
         assert!((0.25..1.0).contains(&broker.cpu_s), "{broker:?}");
         assert!(broker.memory.rss_bytes > 0);

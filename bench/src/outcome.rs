@@ -24,6 +24,7 @@ pub struct Outcome {
     /// From the time a request was due until its batch reached a consumer.
     pub delivery_latency_us: Option<Percentiles>,
     pub idle: Option<Idle>,
+    pub at_rest: Option<AtRest>,
     pub broker: Option<Costs>,
     pub observed: Observed,
 }
@@ -47,6 +48,17 @@ pub struct Idle {
     pub rss_bytes_before: u64,
     pub rss_bytes_after: u64,
     pub rss_bytes_each: f64,
+}
+
+/// The broker after the load, when nobody asks it for anything.
+#[derive(Debug, Serialize)]
+pub struct AtRest {
+    pub seconds: f64,
+    /// Of one processor.
+    pub cpu_percent: f64,
+    pub rss_bytes: u64,
+    /// What the broker's memory has grown by since before the topic was made.
+    pub rss_bytes_per_partition: f64,
 }
 
 /// The broker's cost of what was moved (both directions together).

@@ -11,8 +11,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, ensure};
 
 use crate::broker::Broker;
+use crate::checker::check;
+use crate::checker::observed::Observed;
 use crate::checker::planted::prove_the_checker;
-use crate::checker::{History, check};
 use crate::foreign::{self, Tail};
 use crate::keeper::Keeper;
 use crate::load::Load;
@@ -127,33 +128,34 @@ impl Story {
     }
 
     /// Ends the load; what was sent, acknowledged and read along. `read_back` adds what is in the log.
-    pub fn stop_load(self) -> anyhow::Result<(Broker, History, Keeper)> {
-        let mut history = self.load.stop()?;
-        history.seen = self.tail.stop()?;
+    pub fn stop_load(self) -> anyhow::Result<(Broker, Observed, Keeper)> {
+        let mut observed = self.load.stop()?;
+        observed.seen = self.tail.stop()?;
         let seconds = self.started.elapsed().as_secs_f32();
-        let sent: u64 = history.sent.values().sum();
-        let (acked, seen) = (history.acked.len(), history.seen.len());
+        let sent: u32 = observed.sent.values().sum();
+        let (acked, seen) = (observed.acked.len(), observed.seen.len());
         println!("{seconds:.1} s of load: {sent} sent, {acked} acknowledged, {seen} read along");
-        Ok((self.broker, history, self.keeper))
+        Ok((self.broker, observed, self.keeper))
     }
 
     /// Ends the story and judges it.
     pub fn end(self) -> anyhow::Result<()> {
         std::thread::sleep(Duration::from_millis(500)); // Lets the load run once without a strike behind it.
         let kept = self.kept;
-        let (broker, mut history, mut keeper) = self.stop_load()?;
+        let (broker, mut observed, mut keeper) = self.stop_load()?;
         for number in 1..=kept {
             keeper.expect(&format!("exists kept-{number}"), "yes")?;
         }
-        history.read = foreign::read_all(&broker.bootstrap(), TOPIC)?;
-        println!("{} in the log; {kept} topics and {kept} commits are there", history.read.len());
-        ensure!(history.acked.len() > 1000, "too little was acknowledged to prove anything");
-        ensure!(!history.seen.is_empty(), "nobody read along");
+        observed.read = foreign::read_all(&broker.bootstrap(), TOPIC)?;
+        println!("{} in the log; {kept} topics and {kept} commits are there", observed.read.len());
+        ensure!(observed.acked.len() > 1000, "too little was acknowledged to prove anything");
+        ensure!(!observed.seen.is_empty(), "nobody read along");
+        let history = observed.history();
         prove_the_checker(&history).map_err(anyhow::Error::msg)?;
         let anomalies = check(&history);
         let shown: Vec<_> = anomalies.iter().take(10).collect();
         ensure!(anomalies.is_empty(), "{} anomalies, the first: {shown:#?}", anomalies.len());
-        println!("FIGURE acknowledged records checked: {}", history.acked.len());
+        println!("FIGURE acknowledged records checked: {}", observed.acked.len());
         Ok(())
     }
 }

@@ -1,6 +1,7 @@
 //! Whole-system tests.
 
 pub mod broker;
+pub mod chaos;
 pub mod checker;
 pub mod crash;
 pub mod disk_story;

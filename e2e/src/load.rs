@@ -1,4 +1,4 @@
-//! Idempotent acks=all load by librdkafka in the background, and the history of what it was told.
+//! Idempotent acks=all load by librdkafka in the background, and what it was told.
 //!
 //! The client is `clients/python/idempotent_load.py`, at librdkafka's default settings. A record that the client
 //! gives up is an error: the tests that use this promise that no client has to. Used by the crash tests on loopback
@@ -10,7 +10,9 @@ use std::process::{Child, Command, Stdio};
 
 use anyhow::{Context as _, bail, ensure};
 
-use crate::checker::{History, Placed};
+use crate::checker::Placed;
+use crate::checker::healing::Acks;
+use crate::checker::observed::Observed;
 use crate::foreign;
 
 /// A running load. Dropping it ends the client by its id.
@@ -46,17 +48,25 @@ impl Load {
         Ok(text.lines().filter(|line| line.starts_with("ack ")).count())
     }
 
+    /// When each partition acknowledged something so far.
+    pub fn acks(&self) -> anyhow::Result<Acks> {
+        let text = std::fs::read_to_string(&self.output)?;
+        // The last line may not be whole yet.
+        let whole = text.rfind('\n').map_or("", |end| &text[..end]);
+        Ok(observed(whole)?.acks)
+    }
+
     /// How much the client has written down; it grows with every few hundred acknowledgements.
     pub fn written_bytes(&self) -> anyhow::Result<u64> {
         Ok(std::fs::metadata(&self.output)?.len())
     }
 
     /// Tells the client to stop, waits for the last answers, and returns what was sent and acknowledged.
-    pub fn stop(mut self) -> anyhow::Result<History> {
+    pub fn stop(mut self) -> anyhow::Result<Observed> {
         drop(self.client.stdin.take());
         let status = self.client.wait()?;
         ensure!(status.success(), "the load ended with {status}");
-        history(&std::fs::read_to_string(&self.output)?)
+        observed(&std::fs::read_to_string(&self.output)?)
     }
 }
 
@@ -68,16 +78,17 @@ impl Drop for Load {
     }
 }
 
-fn history(text: &str) -> anyhow::Result<History> {
-    let (mut sent, mut acked) = (BTreeMap::new(), Vec::new());
+fn observed(text: &str) -> anyhow::Result<Observed> {
+    let (mut sent, mut acked, mut acks) = (BTreeMap::new(), Vec::new(), Acks::default());
     for line in text.lines() {
         let words: Vec<&str> = line.split(' ').collect();
         match words[..] {
-            ["ack", partition, offset, value] => acked.push(Placed {
-                partition: partition.parse()?,
-                offset: offset.parse()?,
-                value: value.parse().map_err(anyhow::Error::msg)?,
-            }),
+            ["ack", partition, offset, value, at_ns] => {
+                let partition = partition.parse()?;
+                let value = value.parse().map_err(anyhow::Error::msg)?;
+                acked.push(Placed { partition, offset: offset.parse()?, value });
+                acks.add(partition, at_ns.parse()?);
+            }
             ["sent", writer, count] => {
                 sent.insert(writer.parse()?, count.parse()?);
             }
@@ -85,7 +96,7 @@ fn history(text: &str) -> anyhow::Result<History> {
             _ => bail!("the client gave up a record at default settings: {line}"),
         }
     }
-    Ok(History { sent, acked, ..History::default() })
+    Ok(Observed { sent, acked, acks, ..Observed::default() })
 }
 
 #[cfg(test)]
@@ -94,8 +105,8 @@ mod tests {
 
     #[test]
     fn a_record_that_the_client_gave_up_is_an_error() {
-        assert!(history("ack 0 0 w0-0\nsent 0 1\nunflushed 0\n").is_ok());
-        assert!(history("failed w0-0 timed out\n").is_err());
-        assert!(history("unflushed 3\n").is_err());
+        assert!(observed("ack 0 0 w0-0 7\nsent 0 1\nunflushed 0\n").is_ok());
+        assert!(observed("failed w0-0 timed out\n").is_err());
+        assert!(observed("unflushed 3\n").is_err());
     }
 }

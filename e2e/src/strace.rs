@@ -11,9 +11,11 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
 
-/// One system call: its name, its arguments as strace prints them (descriptors with path or socket), its result.
+/// One system call: who made it, its name, its arguments as strace prints them (descriptors with path or socket), its result.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Call {
+    /// The kernel's id of the thread.
+    pub thread: u32,
     pub name: String,
     pub arguments: String,
     pub result: i64,
@@ -84,25 +86,25 @@ impl Strace {
 /// Reads strace's output; sends stand where they began, everything else where it returned.
 pub fn parse(text: &str) -> Vec<Call> {
     let mut calls: Vec<Call> = Vec::new();
-    let mut begun: BTreeMap<&str, (String, Option<usize>)> = BTreeMap::new();
+    let mut begun: BTreeMap<u32, (String, Option<usize>)> = BTreeMap::new();
     for line in text.lines() {
         let Some((thread, rest)) = line.split_once(' ') else { continue };
-        let rest = rest.trim_start();
+        let (Ok(thread), rest) = (thread.parse::<u32>(), rest.trim_start()) else { continue };
         if let Some(head) = rest.strip_suffix("<unfinished ...>") {
             let place = is_send(head).then(|| {
-                calls.push(Call { name: String::new(), arguments: String::new(), result: 0 });
+                calls.push(Call { thread, name: String::new(), arguments: String::new(), result: 0 });
                 calls.len() - 1
             });
             begun.insert(thread, (head.trim_end().to_owned(), place));
         } else if let Some(tail) = rest.strip_prefix("<... ") {
-            let Some((head, place)) = begun.remove(thread) else { continue };
+            let Some((head, place)) = begun.remove(&thread) else { continue };
             let Some((_, tail)) = tail.split_once(" resumed>") else { continue };
-            let Some(call) = parse_call(&format!("{head}{tail}")) else { continue };
+            let Some(call) = parse_call(thread, &format!("{head}{tail}")) else { continue };
             match place {
                 Some(place) => calls[place] = call,
                 None => calls.push(call),
             }
-        } else if let Some(call) = parse_call(rest) {
+        } else if let Some(call) = parse_call(thread, rest) {
             calls.push(call);
         }
     }
@@ -114,20 +116,20 @@ fn is_send(head: &str) -> bool {
     ["send", "write", "pwrite"].iter().any(|name| head.starts_with(name))
 }
 
-fn parse_call(text: &str) -> Option<Call> {
+fn parse_call(thread: u32, text: &str) -> Option<Call> {
     let (name, rest) = text.split_once('(')?;
     let (arguments, result) = rest.rsplit_once(" = ")?;
     let arguments = arguments.trim_end().strip_suffix(')')?.to_owned();
     let result = result.split(' ').next()?.parse().ok()?;
-    Some(Call { name: name.to_owned(), arguments, result })
+    Some(Call { thread, name: name.to_owned(), arguments, result })
 }
 
 #[cfg(test)]
 mod tests {
     use super::{Call, parse};
 
-    fn call(name: &str, arguments: &str, result: i64) -> Call {
-        Call { name: name.into(), arguments: arguments.into(), result }
+    fn call(thread: u32, name: &str, arguments: &str, result: i64) -> Call {
+        Call { thread, name: name.into(), arguments: arguments.into(), result }
     }
 
     #[test]
@@ -143,9 +145,9 @@ mod tests {
         assert_eq!(
             parse(text),
             vec![
-                call("sendto", socket, 60),
-                call("fdatasync", "7</d/t-0/0.log>", 0),
-                call("fsync", "8</d/t-0>", 0),
+                call(12, "sendto", socket, 60),
+                call(11, "fdatasync", "7</d/t-0/0.log>", 0),
+                call(11, "fsync", "8</d/t-0>", 0),
             ]
         );
     }
@@ -154,7 +156,7 @@ mod tests {
     fn a_failed_call_keeps_its_result() {
         assert_eq!(
             parse("1 fdatasync(3</x>) = -1 EIO (Input/output error)\n"),
-            vec![call("fdatasync", "3</x>", -1)]
+            vec![call(1, "fdatasync", "3</x>", -1)]
         );
     }
 }

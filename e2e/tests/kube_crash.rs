@@ -30,7 +30,7 @@ fn what_was_acknowledged_survives_sigkill_and_pod_deletion_on_the_same_volume() 
 
     let dir = tempfile::tempdir()?;
     let load = story.step("start idempotent load from outside", 5, || {
-        Load::start(&brokers.outside(), TOPIC, WRITERS, RECORDS_PER_SECOND, dir.path())
+        Load::start(&brokers.outside()?, TOPIC, WRITERS, RECORDS_PER_SECOND, dir.path())
     })?;
     await_progress(&mut story, &load)?;
 
@@ -46,11 +46,12 @@ fn what_was_acknowledged_survives_sigkill_and_pod_deletion_on_the_same_volume() 
     })?;
     await_progress(&mut story, &load)?;
 
-    let mut history = story.step("end the load: every record has an answer", 95, || load.stop())?;
-    history.read = story.step("read every partition from the beginning", 60, || {
-        foreign::read_all(&brokers.outside(), TOPIC)
+    let mut observed = story.step("end the load: every record has an answer", 95, || load.stop())?;
+    observed.read = story.step("read every partition from the beginning", 60, || {
+        foreign::read_all(&brokers.outside()?, TOPIC)
     })?;
-    println!("{} acknowledged, {} in the log", history.acked.len(), history.read.len());
+    println!("{} acknowledged, {} in the log", observed.acked.len(), observed.read.len());
+    let history = observed.history();
     prove_the_checker(&history).map_err(anyhow::Error::msg)?;
     let anomalies = check(&history);
     ensure!(anomalies.is_empty(), "{} anomalies, the first: {:#?}", anomalies.len(), anomalies[0]);

@@ -22,7 +22,7 @@ fn helm_install_gives_a_cluster_that_clients_use_inside_and_outside() -> anyhow:
     })?;
     let read = story.step("read them inside", 30, || brokers.count_and_sum("orders"))?;
     ensure!(read == all_up_to(RECORDS), "read (count, sum) {read:?}");
-    let outside = brokers.outside();
+    let outside = brokers.outside()?;
     let read =
         story.step("read them outside, through the node port", 30, || count_outside(&outside, "orders"))?;
     ensure!(read == RECORDS, "read {read} records outside");

@@ -62,7 +62,7 @@ fn settings(kube: &Kubernetes, story: &mut Story, topic: &Value) -> anyhow::Resu
 fn lost(kube: &Kubernetes, brokers: &Brokers, story: &mut Story) -> anyhow::Result<()> {
     let id = status(kube)?["topicId"].clone();
     story.step("delete the topic behind the operator's back", 30, || {
-        logspine_e2e::foreign::delete_topic(&brokers.outside(), "orders")
+        logspine_e2e::foreign::delete_topic(&brokers.outside()?, "orders")
     })?;
     story.until("the resource says TopicLost and keeps the id", 90, || {
         let ready = kube.condition("e2e-topic", TOPIC, "orders", "Ready")?;

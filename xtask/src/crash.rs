@@ -4,10 +4,12 @@
 //! is done is kept after every batch: the same command goes on where it was ended. A campaign that ends, well or
 //! not, becomes a line of `docs/reliability/ledger.md`. Called by people.
 
-mod campaign;
+pub mod campaign;
 mod ledger;
+pub mod strikes;
 
 use anyhow::Context as _;
+use clap::builder::PossibleValuesParser;
 
 use crate::cache::{Cache, checkout};
 use crate::cargo_tools::CargoTool;
@@ -26,9 +28,12 @@ pub struct Args {
     #[arg(long)]
     cuts: Option<u32>,
     /// How many seeds of each world on the simulated disk (a log, cut after every operation; a partition, group
-    /// offsets, metadata); runs in release
+    /// offsets, metadata; three replicas of a partition; a quorum of controllers); runs in release
     #[arg(long)]
     seeds: Option<u32>,
+    /// Only these worlds
+    #[arg(long, requires = "seeds", value_parser = PossibleValuesParser::new(SIMULATED.map(|kind| kind.world())))]
+    world: Vec<String>,
     /// The seed of the first batch, to replay an earlier campaign
     #[arg(long)]
     seed: Option<u64>,
@@ -40,7 +45,9 @@ const KILLS_DEFAULT: u32 = 200;
 pub fn run(args: &Args) -> anyhow::Result<()> {
     let cache = Cache::open()?;
     if let Some(seeds) = args.seeds {
-        for kind in &SIMULATED {
+        let is_wanted =
+            |kind: &&Kind| args.world.is_empty() || args.world.iter().any(|name| name == kind.world());
+        for kind in SIMULATED.iter().filter(is_wanted) {
             simulate(&cache, kind, seeds, args.seed)?;
         }
         if args.kills.is_none() && args.cuts.is_none() {
@@ -88,5 +95,5 @@ fn simulate(cache: &Cache, kind: &Kind, seeds: u32, first: Option<u64>) -> anyho
     std::fs::copy(checkout().join(built), &program)?;
     build.finish("");
     let test = Program::new(&program).args(["--nocapture", kind.filter]).env("CI", "true");
-    Campaign::resume(cache, kind, seeds, first)?.run(&test)
+    Campaign::resume(cache, kind, seeds, first)?.run(&test).map(drop)
 }

@@ -23,6 +23,9 @@ pub struct Args {
     /// Run only the tests whose name or file contains this
     #[arg(value_name = "FILTER")]
     filter: Option<String>,
+    /// The tests that need so many nodes: 1, or 3 for those of a Cluster that survives the loss of one
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=3))]
+    nodes: u8,
     /// Leave the cluster running afterwards
     #[arg(long)]
     keep: bool,
@@ -35,8 +38,7 @@ pub fn run(args: &Args) -> anyhow::Result<()> {
     let cache = Cache::open()?;
     let kube = Kube::build(&cache)?;
     let archives = if args.again { Vec::new() } else { images(&cache)? };
-    let result =
-        start(&kube, args.again, &archives).and_then(|()| tests(&kube, &cache, args.filter.as_deref()));
+    let result = start(&kube, args, &archives).and_then(|()| tests(&kube, &cache, args));
     if args.keep || args.again {
         say("The cluster is left running; to look around: eval \"$(cargo xtask kube env)\"");
         return result;
@@ -51,22 +53,25 @@ fn images(cache: &Cache) -> anyhow::Result<Vec<PathBuf>> {
     products.into_iter().map(|product| Ok(product.write(cache)?.path)).collect()
 }
 
-fn start(kube: &Kube, again: bool, archives: &[PathBuf]) -> anyhow::Result<()> {
-    if again {
+fn start(kube: &Kube, args: &Args, archives: &[PathBuf]) -> anyhow::Result<()> {
+    if args.again {
         return Ok(());
     }
-    kube.up(1)?;
+    kube.up(args.nodes)?;
     kube.import(archives)
 }
 
-fn tests(kube: &Kube, cache: &Cache, filter: Option<&str>) -> anyhow::Result<()> {
+fn tests(kube: &Kube, cache: &Cache, args: &Args) -> anyhow::Result<()> {
     let nextest = CargoTool::Nextest.fetch(cache)?;
+    let all =
+        if args.nodes == 1 { "binary(/^kube_/) - binary(/^kube_three_/)" } else { "binary(/^kube_three_/)" };
+    let filter = args.filter.as_ref();
     let filter = filter.map_or_else(String::new, |text| format!(" & (test({text}) | binary({text}))"));
     let log = cache.path("logs/e2e-tests.log")?;
     let step = Step::start("Tests on Kubernetes", "");
     let mut program = Program::new(nextest)
         .args(["nextest", "run", "--locked", "-p", "logspine-e2e", "--profile", "kube", "-E"])
-        .arg(format!("binary(/^kube_/){filter}"))
+        .arg(format!("({all}){filter}"))
         .folder(checkout())
         .env("CARGO_TARGET_DIR", cache.target())
         // A story's error says what happened; a backtrace would bury it.
@@ -90,7 +95,7 @@ fn environment(kube: &Kube, cache: &Cache) -> anyhow::Result<BTreeMap<&'static s
     Ok(BTreeMap::from([
         ("PATH", path),
         ("LOGSPINE_E2E_KUBECONFIG", kube.kubeconfig().display().to_string()),
-        ("LOGSPINE_E2E_NODE_ADDRESS", kube.node_address().to_owned()),
+        ("LOGSPINE_E2E_KUBE_HOME", kube.home().display().to_string()),
         ("LOGSPINE_E2E_AUDIT_LOG", kube.audit_log().display().to_string()),
         ("LOGSPINE_E2E_PROMETHEUS", prometheus.display().to_string()),
         ("LOGSPINE_E2E_BROKER_IMAGE", Product::Broker.image_name()),

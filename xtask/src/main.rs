@@ -7,6 +7,7 @@
 mod bench;
 mod cache;
 mod cargo_tools;
+mod chaos;
 mod chart;
 mod console;
 mod crash;
@@ -47,6 +48,8 @@ enum Command {
     Fuzz(fuzz::Args),
     /// Kill the broker under load, again and again, and judge what is left
     Crash(crash::Args),
+    /// Strike clusters of three with every fault, and judge what clients were told
+    Chaos(chaos::Args),
     /// Measure the broker beside Apache Kafka
     Bench(bench::Args),
     /// Measure start to first record, memory at rest and sizes of the broker
@@ -80,6 +83,7 @@ fn run(command: Command) -> anyhow::Result<()> {
         Command::E2e(args) => e2e::run(&args),
         Command::Fuzz(args) => fuzz::run(&args),
         Command::Crash(args) => crash::run(&args),
+        Command::Chaos(args) => chaos::run(&args),
         Command::Bench(args) => bench::run(&args),
         Command::Footprint(args) => footprint::run(&args),
         Command::Image(args) => image::run(&args),

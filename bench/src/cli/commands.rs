@@ -7,8 +7,9 @@ use logspine_protocol::messages::fetch::FetchRequest;
 use logspine_protocol::messages::produce::ProduceRequest;
 
 use super::{Batches, Target};
-use crate::broker::{Broker, Topic};
+use crate::broker::{Broker, Replicas, Topic};
 use crate::load::{self, Load, Reading, Window};
+use crate::observe::Memory;
 use crate::outcome::Outcome;
 use crate::payload::Payload;
 
@@ -28,6 +29,9 @@ pub struct Produce {
     /// Records a second of all connections together; without, as fast as the broker answers
     #[arg(short, long)]
     rate: Option<f64>,
+    /// Watch the broker for so long after the load, when nobody asks it for anything
+    #[arg(long)]
+    rest_seconds: Option<f64>,
 }
 
 #[derive(Args)]
@@ -111,7 +115,11 @@ impl<'a> Prepared<'a> {
     fn new(target: &'a Target, batches: &Batches) -> anyhow::Result<Prepared<'a>> {
         target.pin()?;
         let mut broker = Broker::connect(&target.bootstrap)?;
-        let topic = broker.ensure_topic(&target.topic, target.partitions, &target.config)?;
+        let replicas = match target.replicas.is_empty() {
+            true => Replicas::Anywhere(1),
+            false => Replicas::On(target.replicas.clone()),
+        };
+        let topic = broker.ensure_topic(&target.topic, target.partitions, &replicas, &target.config)?;
         Ok(Prepared { target, broker, topic, payload: batches.shape().build()? })
     }
 
@@ -151,7 +159,7 @@ impl<'a> Prepared<'a> {
             produce,
             fetch,
             window: self.target.window(),
-            broker_process: self.target.pid,
+            broker_processes: self.target.pid.clone(),
         }
     }
 
@@ -169,19 +177,27 @@ impl<'a> Prepared<'a> {
         };
         // acks=all: whoever asks for the end next must find what was written committed.
         let produce = self.produce(1, IN_FLIGHT_FILL, -1)?;
-        let load = Load { window, broker_process: None, ..self.load(Some(produce), None) };
+        let load = Load { window, broker_processes: Vec::new(), ..self.load(Some(produce), None) };
         load.run(None).map(drop)
     }
 }
 
 impl Produce {
     pub fn run(self) -> anyhow::Result<Outcome> {
+        let before = Memory::read(&self.target.pid)?;
         let prepared = Prepared::new(&self.target, &self.batches)?;
         let produce = match self.rate {
             Some(rate) => prepared.paced(self.connections, self.acks, rate)?,
             None => prepared.produce(self.connections, self.in_flight, self.acks)?,
         };
-        prepared.load(Some(produce), None).run(None)
+        let outcome = prepared.load(Some(produce), None).run(None)?;
+        let at_rest = match self.rest_seconds {
+            Some(seconds) if !self.target.pid.is_empty() => {
+                Some(load::watch_at_rest(&self.target.pid, seconds, before, prepared.topic.partitions)?)
+            }
+            _ => None,
+        };
+        Ok(Outcome { at_rest, ..outcome })
     }
 }
 
@@ -219,7 +235,7 @@ impl Conns {
     pub fn run(self) -> anyhow::Result<Outcome> {
         let prepared = Prepared::new(&self.target, &self.batches)?;
         let produce = prepared.paced(self.connections, self.acks, self.rate)?;
-        let (held, idle) = load::hold(&self.target.bootstrap, self.idle, self.target.pid)?;
+        let (held, idle) = load::hold(&self.target.bootstrap, self.idle, &self.target.pid)?;
         let outcome = prepared.load(Some(produce), None).run(Some(idle));
         drop(held);
         outcome

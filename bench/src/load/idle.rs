@@ -21,13 +21,13 @@ use crate::outcome::Idle;
 const CONNECTIONS_PER_ADDRESS: usize = 20_000;
 
 /// Opens the connections and keeps them open as long as the value lives.
-pub fn hold(address: &str, count: usize, broker: Option<u32>) -> anyhow::Result<(Vec<TcpStream>, Idle)> {
+pub fn hold(address: &str, count: usize, brokers: &[u32]) -> anyhow::Result<(Vec<TcpStream>, Idle)> {
     raise_file_limit()?;
     let SocketAddr::V4(to) = address.parse().with_context(|| format!("{address} is not ADDRESS:PORT"))?
     else {
         anyhow::bail!("{address} is not an IPv4 address");
     };
-    let rss = || broker.map_or(Ok(0), |id| Memory::read(id).map(|memory| memory.rss_bytes));
+    let rss = || Memory::read(brokers).map(|memory| memory.rss_bytes);
     let hello = encode_request(Vec::new(), &ApiVersionsRequest::default(), 0, 0, Some(CLIENT_ID))?;
     let before = rss()?;
     let mut connections = Vec::with_capacity(count);

@@ -1,8 +1,9 @@
 """Idempotent acks=all load by librdkafka, at its default settings, until standard input is closed.
 
-Writes one line per acknowledgement, "ack <partition> <offset> <value>", and at the end one line per writer,
-"sent <writer> <count>". Writer i sends "w<i>-0", "w<i>-1", ... to partition i. A delivery that librdkafka gives up
-is printed as "failed <value> <reason>"; the reader decides what that means. Nothing else goes to standard output.
+Writes one line per acknowledgement, "ack <partition> <offset> <value> <ns>", the time being that of the machine's
+monotonic clock, and at the end one line per writer, "sent <writer> <count>". Writer i sends "w<i>-0", "w<i>-1", ... to
+partition i. A delivery that librdkafka gives up is printed as "failed <value> <reason>"; the reader decides what that
+means. Nothing else goes to standard output.
 """
 
 import sys
@@ -30,7 +31,7 @@ def main() -> None:
         value = message.value().decode()
         with lock:
             if error is None:
-                out.write(f"ack {message.partition()} {message.offset()} {value}\n")
+                out.write(f"ack {message.partition()} {message.offset()} {value} {time.monotonic_ns()}\n")
             else:
                 out.write(f"failed {value} {error.str()}\n")
 

@@ -10,10 +10,14 @@ import sys
 import threading
 import time
 
-from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Producer, TopicPartition
+from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
 TIME_OF_RECORD_0 = 1_700_000_000_000
 PARTITIONS = 6
+# What a leader's death makes of a question that was on its way.
+PASSING = {
+    KafkaError.NOT_LEADER_FOR_PARTITION, KafkaError.LEADER_NOT_AVAILABLE, KafkaError._TRANSPORT, KafkaError._TIMED_OUT,
+}
 bootstrap, topic = sys.argv[1:3]
 written = 0
 printing = threading.Lock()
@@ -56,10 +60,41 @@ def read(phase, message):
     tell("read", phase, message.partition(), message.offset(), message.timestamp()[1], value)
 
 
+def patiently(ask):
+    """Asks until there is an answer: this client repeats requests for records by itself, and questions it does not."""
+    answers = []
+
+    def is_answered():
+        try:
+            answers.append(ask())
+        except KafkaException as refusal:
+            if refusal.args[0].code() not in PASSING:
+                raise
+        return answers
+
+    wait_for(is_answered)
+    return answers[0]
+
+
+def end_of(reader, partition):
+    return patiently(lambda: reader.get_watermark_offsets(TopicPartition(topic, partition))[1])
+
+
+def places_at(reader, at):
+    """The first record of each partition that is not older."""
+    found = reader.offsets_for_times([TopicPartition(topic, p, at) for p in range(PARTITIONS)], timeout=30)
+    for place in found:
+        if place.error:
+            raise KafkaException(place.error)
+    return found
+
+
 def read_to_end(phase, reader, positions):
     """From these positions to where the partitions end now."""
-    ends = {p: reader.get_watermark_offsets(TopicPartition(topic, p))[1] for p in range(PARTITIONS)}
+    ends = {p: end_of(reader, p) for p in range(PARTITIONS)}
+    give_up = time.monotonic() + 60
     while any(positions[p] < ends[p] for p in range(PARTITIONS)):
+        assert time.monotonic() < give_up, f"{phase} stands at {positions} for a minute, and the ends are {ends}"
         message = reader.poll(1)
         if message is not None:
             read(phase, message)
@@ -75,7 +110,7 @@ def replay():
 
 def read_from_time(at):
     reader = consumer("unused")
-    found = reader.offsets_for_times([TopicPartition(topic, p, at) for p in range(PARTITIONS)], timeout=30)
+    found = patiently(lambda: places_at(reader, at))
     reader.assign(found)
     read_to_end("time", reader, {place.partition: place.offset for place in found})
     reader.close()

@@ -24,7 +24,9 @@ volumePluginDir: "@NODE_DIR@/volplugins"
 # An image cannot be pulled again: never collect one.
 imageGCHighThresholdPercent: 100
 imageGCLowThresholdPercent: 99
-evictionHard: { memory.available: 200Mi, nodefs.available: 1%, nodefs.inodesFree: 1%, imagefs.available: 1% }
+# The disk is the machine's own: a build beside the tests that nearly fills it for a moment is no reason to take no pods.
+evictionHard: { memory.available: 200Mi, nodefs.available: 200Mi, nodefs.inodesFree: 1%, imagefs.available: 200Mi }
+evictionPressureTransitionPeriod: 5s
 nodeStatusUpdateFrequency: 5s
 nodeLeaseDurationSeconds: 10
 crashLoopBackOff: { maxContainerRestartPeriod: 5s }

@@ -1,4 +1,4 @@
-//! A Cluster of the tests with everything a test asks of it: where it is reached, its pod, its volume.
+//! A Cluster of the tests with everything a test asks of it: where it is reached, its pods, their volumes.
 //!
 //! Used by `tests/kube_*.rs`. Everything is read from the custom resource's status, as a user would.
 
@@ -32,12 +32,23 @@ impl Brokers {
         namespace: &str,
         node_port: u16,
     ) -> anyhow::Result<Brokers> {
+        Brokers::create_many(kube, story, namespace, node_port, 1)
+    }
+
+    /// The same with several brokers; each has a node port, from `node_port` on.
+    pub fn create_many(
+        kube: &Kubernetes,
+        story: &mut Story,
+        namespace: &str,
+        node_port: u16,
+        count: u32,
+    ) -> anyhow::Result<Brokers> {
         story.step("an empty namespace under the restricted pod security standard", 100, || {
             kube.fresh_namespace(namespace)
         })?;
         let brokers = Brokers::of(kube, namespace, node_port);
-        story.step("apply a Cluster and a pod with a stock client", 10, || {
-            kube.apply(&[brokers.manifest(), pod::client(namespace)])
+        story.step(&format!("apply a Cluster ({count}) and a pod with a stock client"), 10, || {
+            kube.apply(&[manifest::of_brokers(brokers.manifest(), count), pod::client(namespace)])
         })?;
         brokers.await_ready(story, 60)?;
         story.until("the client's pod is ready", 30, || kube.pod_is_ready(namespace, pod::CLIENT))?;
@@ -83,9 +94,23 @@ impl Brokers {
         Ok(bootstrap.context("the status names no bootstrap address for pods")?.to_owned())
     }
 
-    /// The bootstrap address for clients outside of Kubernetes.
-    pub fn outside(&self) -> String {
-        format!("{}:{}", self.kube.node_address, self.node_port)
+    /// The bootstrap addresses for clients outside of Kubernetes, from the status: each broker's port on a node of its own.
+    pub fn outside(&self) -> anyhow::Result<String> {
+        let status = self.status()?;
+        let listeners = status["listeners"].as_array().context("the status names no listeners")?;
+        let external = listeners.iter().find(|listener| listener["name"] == "external");
+        let bootstrap = external.and_then(|listener| listener["bootstrap"].as_str());
+        let nodes = self.kube.node_addresses()?;
+        let ports = bootstrap.context("the status names no address for clients outside")?.split(',');
+        let addresses = ports.zip(nodes.iter().cycle()).map(|(port, node)| port.replace("<node>", node));
+        Ok(addresses.collect::<Vec<_>>().join(","))
+    }
+
+    /// Pods of the brokers in order of their ids, from the status.
+    pub fn pods(&self) -> anyhow::Result<Vec<String>> {
+        let status = self.status()?;
+        let brokers = status["brokers"].as_array().context("the status names no brokers")?;
+        Ok(brokers.iter().filter_map(|broker| broker["pod"].as_str()).map(str::to_owned).collect())
     }
 
     /// The broker's pod and its claim, from the status.
@@ -100,7 +125,13 @@ impl Brokers {
 
     /// The volume behind the broker's claim, by name: another volume has another.
     pub fn volume(&self) -> anyhow::Result<String> {
-        let (_, claim) = self.pod_and_claim()?;
+        let (pod, _) = self.pod_and_claim()?;
+        self.volume_of(&pod)
+    }
+
+    /// The volume behind the claim of one of several brokers.
+    pub fn volume_of(&self, pod: &str) -> anyhow::Result<String> {
+        let claim = format!("data-{pod}");
         let claim =
             self.kube.get(&self.namespace, "persistentvolumeclaim", &claim)?.context("the claim is gone")?;
         Ok(claim["spec"]["volumeName"].as_str().context("the claim has no volume")?.to_owned())

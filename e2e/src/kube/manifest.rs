@@ -29,6 +29,12 @@ pub fn cluster(namespace: &str, name: &str, node_port: u16) -> Value {
     })
 }
 
+/// The Cluster with so many brokers.
+pub fn of_brokers(mut cluster: Value, count: u32) -> Value {
+    cluster["spec"]["pools"][0]["replicas"] = json!(count);
+    cluster
+}
+
 /// A Topic of that Cluster.
 pub fn topic(namespace: &str, cluster: &str, name: &str, partitions: u32) -> Value {
     json!({

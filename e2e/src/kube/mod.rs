@@ -1,4 +1,4 @@
-//! A real Kubernetes as the tests on it see it: kubectl, helm, and the machine that its one node runs on.
+//! A real Kubernetes as the tests on it see it: kubectl, helm, and the machine that its nodes run on.
 //!
 //! Invariants: only the cluster that `LOGSPINE_E2E_KUBECONFIG` names is ever touched, never the one that the
 //! person's own kubectl would talk to; without it a test is skipped by name. `cargo xtask e2e` starts the cluster,
@@ -9,10 +9,14 @@ pub mod brokers;
 pub mod dashboards;
 pub mod manifest;
 pub mod mortal_operator;
+pub mod nodes;
 pub mod operator;
+pub mod partitions;
 pub mod pod;
 pub mod prometheus;
 pub mod story;
+pub mod three;
+pub mod under_load;
 
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
@@ -27,8 +31,6 @@ pub use story::Story;
 #[derive(Clone, Debug)]
 pub struct Kubernetes {
     kubeconfig: PathBuf,
-    /// An address of the node, where node ports are reached.
-    pub node_address: String,
     audit_log: PathBuf,
 }
 
@@ -45,7 +47,6 @@ impl Kubernetes {
         };
         Some(Kubernetes {
             kubeconfig: kubeconfig.into(),
-            node_address: variable("LOGSPINE_E2E_NODE_ADDRESS").unwrap_or_else(|| "127.0.0.1".into()),
             audit_log: variable("LOGSPINE_E2E_AUDIT_LOG").unwrap_or_default().into(),
         })
     }

@@ -3,6 +3,8 @@
 //! Invariants: a cell's load is the same words for both brokers; an aim is judged from the recorded runs alone. Called
 //! by the benchmark, the report and the README.
 
+use super::size;
+
 /// One cell: a workload and its figure.
 pub struct Cell {
     pub id: &'static str,
@@ -23,10 +25,14 @@ pub enum Kind {
     Load,
     /// The same, with brokers of its own for each variant: what it leaves behind would disturb other cells.
     LoadApart,
+    /// kblast against two clusters of three nodes.
+    Replicated,
     /// Stops, kills and starts.
     Restart,
     /// Reads of old data beside a tail, in a memory cgroup.
     Replay,
+    /// Twenty thousand partitions on three brokers, two of which die.
+    Size,
 }
 
 /// The figure of a cell.
@@ -292,21 +298,47 @@ pub const CELLS: &[Cell] = &[
         ],
     },
     Cell {
+        id: "W11",
+        title: "replication",
+        parameters: "acks=all, min.insync.replicas=2, three replicas on three brokers, records of 1 KiB, batches of 64 KiB, 1 partition, \
+                     1 connection, 8 in flight; leader and followers together",
+        kind: Kind::Replicated,
+        metric: CPU_PER_GB,
+        variants: &[variant(
+            "",
+            "produce -a -1 -s 1024 -B 65536 -d 8 --replicas 0,1,2 --config min.insync.replicas=2",
+        )],
+        floors: &["ingest --request-bytes 65536", "sendfile"],
+        aims: &[Aim::Times { least: 3.0, variant: None }],
+    },
+    Cell {
         id: "W12",
         title: "many partitions",
-        parameters: "20 MB/s round-robin in batches of 64 KiB, 1 connection",
+        parameters: "20 MB/s round-robin in batches of 64 KiB, 1 connection; then 10 s of rest: memory that the broker has grown \
+                     by, and its processor time",
         kind: Kind::LoadApart,
         metric: CPU_PER_GB,
         variants: &[
-            variant("10", "produce -r 19226 -p 10"),
-            variant("1000", "produce -r 19226 -p 1000"),
-            variant("10000", "produce -r 19226 -p 10000"),
-            Variant { name: "100000", load: "produce -r 19226 -p 100000", fill: 0, without_kafka: true },
+            variant("10", "produce -r 19226 -p 10 --rest-seconds 10"),
+            variant("1000", "produce -r 19226 -p 1000 --rest-seconds 10"),
+            variant("10000", "produce -r 19226 -p 10000 --rest-seconds 10"),
+            Variant {
+                name: "100000",
+                load: "produce -r 19226 -p 100000 --rest-seconds 10",
+                fill: 0,
+                without_kafka: true,
+            },
         ],
         floors: &[],
         aims: &[
             Aim::Growth { most: 1.3, from: "10", to: "10000", pointer: "/broker/cpu_s_per_gb" },
             Aim::AtMost { most: 5.0, pointer: "/topic_ready_s", unit: "s to make", variant: Some("10000") },
+            Aim::AtMost {
+                most: 4096.0,
+                pointer: "/at_rest/rss_bytes_per_partition",
+                unit: "B a partition",
+                variant: Some("10000"),
+            },
             Aim::AtMost {
                 most: 300.0,
                 pointer: "/topic_ready_s",
@@ -380,6 +412,37 @@ pub const CELLS: &[Cell] = &[
             to: "with 4 readers",
             pointer: DELIVERY_P99,
         }],
+    },
+    Cell {
+        id: "W17",
+        title: "a cluster at size",
+        parameters: "three brokers, 20,000 partitions with three replicas: from the request until all replicas are in sync; from kill -9 \
+                     of a broker until others lead its partitions, of the active controller until a new topic is there",
+        kind: Kind::Size,
+        metric: Metric { name: "time", unit: "s", pointer: "/seconds", is_better_when: Better::Lower },
+        variants: &[
+            variant(size::MADE, ""),
+            variant(size::AT_REST, ""),
+            variant(size::HANDED_OVER, ""),
+            variant(size::DECIDED, ""),
+        ],
+        floors: &[size::PROBE],
+        aims: &[
+            Aim::FloorAtMost {
+                most: 1.5,
+                probe: size::PROBE,
+                floor_pointer: "/seconds",
+                variant: Some(size::MADE),
+            },
+            Aim::AtMost {
+                most: 1.0,
+                pointer: "/cpu_percent",
+                unit: "% of a core",
+                variant: Some(size::AT_REST),
+            },
+            Aim::AtMost { most: 5.0, pointer: "/seconds", unit: "s", variant: Some(size::HANDED_OVER) },
+            Aim::AtMost { most: 2.0, pointer: "/seconds", unit: "s", variant: Some(size::DECIDED) },
+        ],
     },
 ];
 

@@ -1,6 +1,7 @@
-//! A broker to be measured: ours, or Apache Kafka from its released jars, each with a directory of its own.
+//! A broker to be measured, or a cluster of them: ours, or Apache Kafka from its released jars, each node with a directory
+//! of its own.
 //!
-//! Invariants: the same properties for both, page-cache durability unless a cell says otherwise; the broker stays on
+//! Invariants: the same properties for both, page-cache durability unless a cell says otherwise; every node stays on
 //! processor 0; a process is ended by its id when its value ends. Called by the benchmark.
 
 use std::net::TcpStream;
@@ -49,7 +50,7 @@ impl Contender {
     }
 }
 
-/// Where a contender's files are, and how it is started.
+/// Where a node's files are, and how it is started.
 pub struct Home {
     contender: Contender,
     command: Vec<std::ffi::OsString>,
@@ -60,27 +61,57 @@ pub struct Home {
     port: u16,
 }
 
-/// A contender that runs.
+/// A node that runs, and those that follow it.
 pub struct Running {
     process: Background,
     port: u16,
+    others: Vec<Running>,
+}
+
+/// Where a node is among the others.
+struct Node {
+    id: usize,
+    port: u16,
+    controller_port: u16,
 }
 
 impl Home {
-    /// An empty directory. `name` tells several homes apart.
-    pub fn new(
+    /// An empty directory for a single node. `name` tells several homes apart.
+    pub fn new(cache: &Cache, programs: &Programs, contender: Contender, name: &str) -> anyhow::Result<Home> {
+        let [home] = Home::cluster(cache, programs, contender, name)?;
+        Ok(home)
+    }
+
+    /// Empty directories for the nodes of one cluster, with ids from 0 on.
+    pub fn cluster<const NODES: usize>(
         cache: &Cache,
         programs: &Programs,
         contender: Contender,
         name: &str,
-        extra_properties: &str,
+    ) -> anyhow::Result<[Home; NODES]> {
+        let node = |id| Ok(Node { id, port: free_port()?, controller_port: free_port()? });
+        let nodes: Vec<Node> = (0..NODES).map(node).collect::<anyhow::Result<_>>()?;
+        let homes = nodes.iter().map(|node| {
+            let name = format!("{name}-{}", node.id);
+            Home::of(cache, programs, contender, &name, node, &nodes)
+        });
+        let homes: Vec<Home> = homes.collect::<anyhow::Result<_>>()?;
+        homes.try_into().map_err(|_| anyhow::anyhow!("as many homes as nodes"))
+    }
+
+    fn of(
+        cache: &Cache,
+        programs: &Programs,
+        contender: Contender,
+        name: &str,
+        node: &Node,
+        nodes: &[Node],
     ) -> anyhow::Result<Home> {
         let data = cache.folder(&format!("bench/{name}/data"))?;
         std::fs::remove_dir_all(&data)?;
         std::fs::create_dir_all(&data)?;
-        let (port, controller_port) = (free_port()?, free_port()?);
         let config = cache.path(&format!("bench/{name}/server.properties"))?;
-        std::fs::write(&config, properties(&data, port, controller_port) + extra_properties)?;
+        std::fs::write(&config, properties(&data, node, nodes))?;
         let java = |class: &[&str]| {
             let class_path = format!("{}/*", programs.kafka_libs.display());
             let words =
@@ -101,7 +132,7 @@ impl Home {
             }
         };
         let log = cache.path(&format!("bench/{name}/broker.log"))?;
-        let home = Home { contender, command, format, data, config, log, port };
+        let home = Home { contender, command, format, data, config, log, port: node.port };
         home.format()?;
         Ok(home)
     }
@@ -113,10 +144,15 @@ impl Home {
         }
     }
 
-    /// Starts it on processor 0 and waits until it accepts connections; `before` comes first in the command line.
-    pub fn start_with(&self, before: &[&str]) -> anyhow::Result<Running> {
+    /// Starts it on processor 0; `before` comes first in the command line.
+    fn spawn(&self, before: &[&str]) -> anyhow::Result<Running> {
         let pinned = Program::new("taskset").args(["-c", "0"]).args(before).args(&self.command);
-        let mut running = Running { process: Background(pinned.log(&self.log).start()?), port: self.port };
+        let process = Background(pinned.log(&self.log).start()?);
+        Ok(Running { process, port: self.port, others: Vec::new() })
+    }
+
+    /// Waits until it accepts connections.
+    fn wait(&self, running: &mut Running) -> anyhow::Result<()> {
         let started = Instant::now();
         while TcpStream::connect(("127.0.0.1", self.port)).is_err() {
             let is_dead = running.process.0.try_wait()?.is_some();
@@ -126,11 +162,33 @@ impl Home {
             }
             std::thread::sleep(Duration::from_millis(2));
         }
+        Ok(())
+    }
+
+    pub fn start_with(&self, before: &[&str]) -> anyhow::Result<Running> {
+        let mut running = self.spawn(before)?;
+        self.wait(&mut running)?;
         Ok(running)
     }
 
     pub fn start(&self) -> anyhow::Result<Running> {
         self.start_with(&[])
+    }
+
+    /// Starts the nodes of a cluster side by side: none of them serves before most are there.
+    pub fn start_each(homes: &[Home]) -> anyhow::Result<Vec<Running>> {
+        let mut nodes: Vec<Running> =
+            homes.iter().map(|home| home.spawn(&[])).collect::<anyhow::Result<_>>()?;
+        homes.iter().zip(&mut nodes).try_for_each(|(home, running)| home.wait(running))?;
+        Ok(nodes)
+    }
+
+    /// The same, as one.
+    pub fn start_all(homes: &[Home]) -> anyhow::Result<Running> {
+        let mut nodes = Home::start_each(homes)?;
+        let mut first = nodes.remove(0);
+        first.others = nodes;
+        Ok(first)
     }
 }
 
@@ -151,6 +209,11 @@ impl Running {
         self.process.0.id()
     }
 
+    /// Its process and those of the others.
+    pub fn ids(&self) -> Vec<u32> {
+        std::iter::once(self.id()).chain(self.others.iter().map(Running::id)).collect()
+    }
+
     /// Processor seconds that the broker has used, in user and kernel mode together.
     pub fn cpu_s(&self) -> anyhow::Result<f64> {
         // Linux counts in hundredths of a second on every architecture that we run on.
@@ -160,6 +223,13 @@ impl Running {
         let ticks = |at: usize| fields.get(at).and_then(|text| text.parse::<f64>().ok());
         let (user, system) = ticks(11).zip(ticks(12)).context("the kernel's stat line is too short")?;
         Ok((user + system) / TICKS_PER_S)
+    }
+
+    /// SIGKILL, and the end.
+    pub fn kill(&mut self) -> anyhow::Result<()> {
+        self.process.0.kill()?;
+        self.process.0.wait()?;
+        Ok(())
     }
 
     /// SIGTERM, and the end.
@@ -181,12 +251,15 @@ impl Running {
 }
 
 /// A combined-mode node, as both understand it. Deleted files go at once, so that runs do not see each other's.
-fn properties(folder: &Path, port: u16, controller_port: u16) -> String {
+fn properties(folder: &Path, node: &Node, nodes: &[Node]) -> String {
+    let Node { id, port, controller_port } = node;
+    let voter = |node: &Node| format!("{}@127.0.0.1:{}", node.id, node.controller_port);
+    let voters = nodes.iter().map(voter).collect::<Vec<_>>().join(",");
     format!(
-        "process.roles=broker,controller\nnode.id=0\nlisteners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller_port}\n\
+        "process.roles=broker,controller\nnode.id={id}\nlisteners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller_port}\n\
          advertised.listeners=PLAINTEXT://127.0.0.1:{port}\ncontroller.listener.names=CONTROLLER\n\
          listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT\n\
-         controller.quorum.voters=0@127.0.0.1:{controller_port}\nlog.dirs={}\n\
+         controller.quorum.voters={voters}\nlog.dirs={}\n\
          offsets.topic.replication.factor=1\ntransaction.state.log.replication.factor=1\ntransaction.state.log.min.isr=1\n\
          log.segment.delete.delay.ms=1000\n",
         folder.display()

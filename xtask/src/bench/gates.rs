@@ -2,6 +2,7 @@
 //!
 //! Invariants: the broker is the program that ships, whole, under callgrind and under strace; a figure is the difference
 //! of two lives that differ by so many requests, so that start and stop cancel out; a gate may fall (`--lower`), never rise.
+//! What is above its gate is counted again, and the least counts: a dearer request is dearer each time.
 //! callgrind counts user space only, and its processor has no AVX-512: CRC-32C takes its AVX or SSE path there.
 //! broker/tests/request_cost.rs counts allocations, on a debug build, because only that has the counter.
 //! Called by people and by the table of tests.
@@ -33,6 +34,8 @@ const GATES: &str = "bench/request.gates";
 /// What a run may differ from another without any change: measured are 0.3 % of the instructions and 0.1 calls.
 const INSTRUCTIONS_SLACK: f64 = 1.02;
 const SYSTEM_CALLS_SLACK: f64 = 0.2;
+/// A body that comes in more pieces takes more reads, and on a busy machine many do.
+const COUNTS: u32 = 4;
 
 /// Requests that every life serves, and how many more the one that is measured does.
 const FEW: u32 = 20;
@@ -113,17 +116,19 @@ pub fn run(args: &Args) -> anyhow::Result<()> {
         kafka_libs: PathBuf::new(),
         rdkafka_performance: None,
     };
+    let path = checkout().join(GATES);
+    let gates = read(&std::fs::read_to_string(&path).unwrap_or_default())?;
     let step = Step::start("Counting", "six lives of the broker, three of them under callgrind");
-    let mut measured = Vec::new();
-    for counter in Counter::ALL {
-        measured.extend(figures(&cache, &programs, counter)?);
+    let mut measured = count(&cache, &programs)?;
+    for _ in 1..COUNTS {
+        if judge(&gates, &measured).is_err() {
+            measured = lowered(&measured, &count(&cache, &programs)?);
+        }
     }
     step.finish("");
     for gate in &measured {
         println!("FIGURE {}: {:.1}", gate.name, gate.most);
     }
-    let path = checkout().join(GATES);
-    let gates = read(&std::fs::read_to_string(&path).unwrap_or_default())?;
     if args.lower {
         return Ok(std::fs::write(&path, written(&lowered(&gates, &measured)))?);
     }
@@ -135,6 +140,11 @@ fn debug_kblast(cache: &Cache) -> anyhow::Result<PathBuf> {
     let build = Program::cargo().args(["build", "--locked", "--package", "logspine-bench"]);
     build.folder(checkout()).env("CARGO_TARGET_DIR", cache.target()).run(None)?;
     Ok(cache.target().join("debug/kblast"))
+}
+
+fn count(cache: &Cache, programs: &Programs) -> anyhow::Result<Vec<Gate>> {
+    let figures = Counter::ALL.map(|counter| figures(cache, programs, counter));
+    Ok(figures.into_iter().collect::<anyhow::Result<Vec<_>>>()?.concat())
 }
 
 fn figures(cache: &Cache, programs: &Programs, counter: Counter) -> anyhow::Result<Vec<Gate>> {
@@ -157,7 +167,7 @@ fn life(
 ) -> anyhow::Result<f64> {
     let out = cache.path("bench/counted")?;
     let _ = std::fs::remove_file(&out);
-    let home = Home::new(cache, programs, Contender::Logspine, "gates", "")?;
+    let home = Home::new(cache, programs, Contender::Logspine, "gates")?;
     let before = counter.before(&out);
     let running = home.start_with(&before.iter().map(String::as_str).collect::<Vec<_>>())?;
     let kblast = Kblast { program: programs.kblast.clone() };

@@ -39,7 +39,7 @@ impl Kblast {
         let program = Program::new(&self.program)
             .args(words.split_whitespace())
             .args(["--cpu", "1", "--bootstrap", &broker.bootstrap(), "--topic", topic])
-            .args(["--pid", &broker.id().to_string()]);
+            .args(broker.ids().into_iter().map(|id| format!("--pid={id}")));
         ask(program)
     }
 
@@ -52,6 +52,12 @@ impl Kblast {
             topic,
         ]))
         .map(drop)
+    }
+
+    /// A question about the cluster of a broker.
+    pub fn ask(&self, broker: &Running, words: &str) -> anyhow::Result<Value> {
+        let program = Program::new(&self.program).args(words.split_whitespace());
+        ask(program.args(["--bootstrap", &broker.bootstrap()]))
     }
 
     /// A probe of the machine.

@@ -7,7 +7,7 @@
 
 mod ballast;
 mod cells;
-mod contender;
+pub mod contender;
 mod gates;
 mod kblast;
 mod librdkafka;
@@ -15,9 +15,10 @@ mod machine;
 mod network;
 mod pairs;
 mod replay;
-mod report;
+pub mod report;
 mod restart;
 mod results;
+mod size;
 mod statistics;
 mod tools;
 

@@ -17,7 +17,7 @@ use super::kblast::Kblast;
 use super::machine::Machine;
 use super::results::{CellResult, Folder, Key, Pair, VariantResult, number};
 use super::statistics::is_close;
-use super::{Programs, replay, restart, tools};
+use super::{Programs, replay, restart, size, tools};
 use crate::cache::Cache;
 use crate::console::{Step, say};
 use crate::process::Program;
@@ -30,6 +30,12 @@ const WARM_UP: &[&str] = &[
     "produce -s 1024 -B 65536 --warm-up-seconds 0 --seconds 600 --bytes 2200000000",
     "fetch -s 1024 -B 65536 -m 1048576 --fill 1000000000 --warm-up-seconds 0 --seconds 600 --bytes 4000000000",
 ];
+/// Brokers that serve one load only: its own path has to be warm.
+const WARM_UP_APART: &[&str] =
+    &["produce -s 1024 -B 65536 --warm-up-seconds 0 --seconds 600 --bytes 1000000000"];
+/// The same for clusters: leaders and followers.
+const WARM_UP_REPLICATED: &[&str] =
+    &["produce -a -1 -s 1024 -B 65536 --replicas 0,1,2 --warm-up-seconds 0 --seconds 600 --bytes 1500000000"];
 /// A window ends here even if its time is not over: more would wait for the disk.
 const WINDOW_BYTES: u64 = 4_000_000_000;
 const PAIRS: usize = 2;
@@ -72,16 +78,21 @@ impl Effort {
     }
 }
 
-/// Both contenders, each with its home.
-pub struct Brokers([(Home, Running); 2]);
+/// Both contenders, each with the homes of its nodes.
+pub struct Brokers([(Vec<Home>, Running); 2]);
 
 impl Brokers {
-    pub fn start(cache: &Cache, programs: &Programs, name: &str) -> anyhow::Result<Brokers> {
+    /// Each contender with so many nodes.
+    pub fn start<const NODES: usize>(
+        cache: &Cache,
+        programs: &Programs,
+        name: &str,
+    ) -> anyhow::Result<Brokers> {
         let start = |contender: Contender| {
-            let home =
-                Home::new(cache, programs, contender, &format!("{name}-{contender:?}").to_lowercase(), "")?;
-            let running = home.start()?;
-            anyhow::Ok((home, running))
+            let name = format!("{name}-{contender:?}").to_lowercase();
+            let homes: [Home; NODES] = Home::cluster(cache, programs, contender, &name)?;
+            let running = Home::start_all(&homes)?;
+            anyhow::Ok((homes.into(), running))
         };
         Ok(Brokers([start(Contender::Logspine)?, start(Contender::Kafka)?]))
     }
@@ -135,9 +146,10 @@ impl<'a> Bench<'a> {
                 self.warm_brokers()?;
                 self.each_variant(cell)?
             }
-            Kind::LoadApart => self.each_variant(cell)?,
+            Kind::LoadApart | Kind::Replicated => self.each_variant(cell)?,
             Kind::Restart => restart::measure(self)?,
             Kind::Replay => replay::measure(self)?,
+            Kind::Size => size::measure(self)?,
         };
         let tools = match (self.effort.with_tools, &self.brokers) {
             (true, Some(brokers)) => tools::run(self, cell.id, brokers)?,
@@ -162,32 +174,46 @@ impl<'a> Bench<'a> {
         if self.brokers.is_some() {
             return Ok(());
         }
-        let brokers = Brokers::start(self.cache, &self.programs, "shared")?;
+        let brokers = Brokers::start::<1>(self.cache, &self.programs, "shared")?;
         let step = Step::start("Warming up", "12 M records of 100 B and 2 M of 1 KiB for each broker");
+        self.warm(&brokers, WARM_UP)?;
+        step.finish("");
+        self.brokers = Some(brokers);
+        Ok(())
+    }
+
+    fn warm(&self, brokers: &Brokers, loads: &[&str]) -> anyhow::Result<()> {
         for contender in Contender::BOTH {
-            for (number, words) in WARM_UP.iter().enumerate() {
+            for (number, words) in loads.iter().enumerate() {
                 let topic = format!("warm-{number}");
                 self.kblast.load(brokers.of(contender), &format!("{words} {PAGE_CACHE}"), &topic)?;
                 self.kblast.delete(brokers.of(contender), &topic)?;
             }
         }
-        step.finish("");
-        self.brokers = Some(brokers);
         Ok(())
     }
 
     fn each_variant(&mut self, cell: &Cell) -> anyhow::Result<Vec<VariantResult>> {
         let mut results = Vec::new();
         for variant in cell.variants {
-            if cell.kind == Kind::LoadApart {
-                let brokers = Brokers::start(self.cache, &self.programs, "apart")?;
-                results.push(self.variant(cell, variant, &brokers)?);
-            } else {
-                let brokers = self.brokers.take().context("the brokers run")?;
-                let result = self.variant(cell, variant, &brokers);
-                self.brokers = Some(brokers);
-                results.push(result?);
-            }
+            results.push(match cell.kind {
+                Kind::LoadApart => {
+                    let brokers = Brokers::start::<1>(self.cache, &self.programs, "apart")?;
+                    self.warm(&brokers, WARM_UP_APART)?;
+                    self.variant(cell, variant, &brokers)?
+                }
+                Kind::Replicated => {
+                    let brokers = Brokers::start::<3>(self.cache, &self.programs, "replicated")?;
+                    self.warm(&brokers, WARM_UP_REPLICATED)?;
+                    self.variant(cell, variant, &brokers)?
+                }
+                _ => {
+                    let brokers = self.brokers.take().context("the brokers run")?;
+                    let result = self.variant(cell, variant, &brokers);
+                    self.brokers = Some(brokers);
+                    result?
+                }
+            });
         }
         Ok(results)
     }
@@ -207,7 +233,7 @@ impl<'a> Bench<'a> {
         // What leaves its topic behind is not rehearsed: ten thousand partitions are made once.
         if cell.kind == Kind::Load {
             for contender in contenders {
-                let calls = self.rehearse(variant, brokers.of(*contender))?;
+                let calls = self.rehearse(cell, variant, brokers.of(*contender))?;
                 result.system_calls_per_1000_requests.extend(calls.map(|calls| (*contender, calls)));
             }
         }
@@ -265,7 +291,7 @@ impl<'a> Bench<'a> {
             }
             settle();
             self.ballast.fill()?;
-            runs.insert(contender, self.window(variant, brokers.of(contender))?);
+            runs.insert(contender, self.window(cell, variant, brokers.of(contender))?);
             lost_percent = lost_percent.max(self.lost_percent()?);
             if floors.is_empty() {
                 floors = self.floors(cell)?;
@@ -276,30 +302,44 @@ impl<'a> Bench<'a> {
     }
 
     /// One run on a topic of its own.
-    fn window(&mut self, variant: &Variant, broker: &Running) -> anyhow::Result<Value> {
+    fn window(&mut self, cell: &Cell, variant: &Variant, broker: &Running) -> anyhow::Result<Value> {
         let seconds = if self.effort.quick { 4 } else { 10 };
-        let words = format!("--warm-up-seconds 1.5 --seconds {seconds} --bytes {}", self.bytes_max(variant));
-        self.on_new_topic(variant, broker, &words)
+        let words =
+            format!("--warm-up-seconds 1.5 --seconds {seconds} --bytes {}", self.bytes_max(cell, variant));
+        let (topic, outcome) = self.on_new_topic(variant, broker, &words)?;
+        // A broker of its own goes with its topics, of which it may have a hundred thousand partitions.
+        if cell.kind != Kind::LoadApart {
+            self.kblast.delete(broker, &topic)?;
+        }
+        Ok(outcome)
     }
 
-    fn bytes_max(&self, variant: &Variant) -> u64 {
-        // Reads come from the cache: they do not wait for a disk.
-        if variant.fill > 0 { u64::MAX } else { WINDOW_BYTES }
+    fn bytes_max(&self, cell: &Cell, variant: &Variant) -> u64 {
+        match cell.kind {
+            // Reads come from the cache: they do not wait for a disk.
+            _ if variant.fill > 0 => u64::MAX,
+            Kind::Replicated => WINDOW_BYTES / 3,
+            _ => WINDOW_BYTES,
+        }
     }
 
-    fn on_new_topic(&mut self, variant: &Variant, broker: &Running, words: &str) -> anyhow::Result<Value> {
+    fn on_new_topic(
+        &mut self,
+        variant: &Variant,
+        broker: &Running,
+        words: &str,
+    ) -> anyhow::Result<(String, Value)> {
         self.topics += 1;
         let topic = format!("bench-{}", self.topics);
         let durability = if variant.load.contains("flush.messages") { "" } else { PAGE_CACHE };
         let fill = if variant.fill > 0 { format!("--fill {}", variant.fill) } else { String::new() };
         let outcome =
             self.kblast.load(broker, &format!("{} {fill} {durability} {words}", variant.load), &topic)?;
-        self.kblast.delete(broker, &topic)?;
-        Ok(outcome)
+        Ok((topic, outcome))
     }
 
     /// The load without counting it, for the JVM's sake, and the system calls of its second half.
-    fn rehearse(&mut self, variant: &Variant, broker: &Running) -> anyhow::Result<Option<f64>> {
+    fn rehearse(&mut self, cell: &Cell, variant: &Variant, broker: &Running) -> anyhow::Result<Option<f64>> {
         const LISTEN_S: f64 = 2.0;
         let seconds = if self.effort.quick { 3.0 } else { 5.0 };
         let process = broker.id().to_string();
@@ -318,8 +358,10 @@ impl<'a> Bench<'a> {
             ]);
             perf.run(None).ok().and_then(|output| system_calls(&output))
         });
-        let words = format!("--warm-up-seconds 0.2 --seconds {seconds} --bytes {}", self.bytes_max(variant));
-        let outcome = self.on_new_topic(variant, broker, &words)?;
+        let words =
+            format!("--warm-up-seconds 0.2 --seconds {seconds} --bytes {}", self.bytes_max(cell, variant));
+        let (topic, outcome) = self.on_new_topic(variant, broker, &words)?;
+        self.kblast.delete(broker, &topic)?;
         let calls = listener.join().unwrap_or(None);
         let rate = |flow: &str| number(&outcome, &format!("/{flow}/requests_per_s")).unwrap_or(0.0);
         let requests = (rate("produced") + rate("fetched")) * LISTEN_S;

@@ -34,7 +34,7 @@ pub fn measure(bench: &Bench<'_>) -> anyhow::Result<Vec<VariantResult>> {
 
 fn tails(bench: &Bench<'_>, contender: Contender) -> anyhow::Result<[Value; 2]> {
     let group = Group::new(&format!("logspine-bench-{}", std::process::id()))?;
-    let home = Home::new(bench.cache, &bench.programs, contender, "replay", "")?;
+    let home = Home::new(bench.cache, &bench.programs, contender, "replay")?;
     let enter = format!("echo $$ > {}/cgroup.procs && exec \"$@\"", group.0.display());
     let running = home.start_with(&["sh", "-c", &enter, "sh"])?;
     let load =

@@ -41,7 +41,7 @@ pub fn measure(bench: &Bench<'_>) -> anyhow::Result<Vec<VariantResult>> {
 
 /// After a clean stop, after a kill.
 fn starts(bench: &Bench<'_>, contender: Contender) -> anyhow::Result<[Value; 4]> {
-    let home = Home::new(bench.cache, &bench.programs, contender, "restart", "")?;
+    let home = Home::new(bench.cache, &bench.programs, contender, "restart")?;
     let running = home.start()?;
     bench.kblast.load(&running, FIRST_RECORD, SMALL_TOPIC)?;
     let filled = bench.kblast.load(&running, FILL, TOPIC)?;

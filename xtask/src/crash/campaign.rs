@@ -10,6 +10,7 @@ use anyhow::{Context as _, bail};
 use serde::{Deserialize, Serialize};
 
 use super::ledger;
+use super::strikes::{self, Struck};
 use crate::cache::{Cache, checkout};
 use crate::console::Step;
 use crate::process::Program;
@@ -35,6 +36,20 @@ pub struct Kind {
     /// What a campaign without a failure may say.
     success: &'static str,
 }
+
+/// Any fault of a cluster of three.
+pub const CHAOS: Kind = Kind {
+    name: "chaos",
+    package: "logspine-e2e",
+    test: "chaos_faults",
+    filter: "",
+    variable: "LOGSPINE_FAULTS",
+    batch: 36,
+    is_seeded: false,
+    figure: "acknowledged records checked",
+    faults: &[],
+    success: NOTHING_LOST,
+};
 
 const NOTHING_LOST: &str = "0 lost, 0 duplicated, 0 reordered";
 
@@ -63,11 +78,13 @@ pub const POWER_CUTS: Kind = Kind {
     success: NOTHING_LOST,
 };
 /// Every world of the simulator.
-pub const SIMULATED: [Kind; 4] = [
+pub const SIMULATED: [Kind; 6] = [
     SIMULATED_LOG,
     world("simulated partition", "nothing_that_a_partition", "power cuts within simulated partitions"),
     world("simulated offsets", "offsets_that_were_answered", "power cuts within simulated group offsets"),
     world("simulated metadata", "metadata_that_was_answered", "power cuts within simulated metadata"),
+    world("simulated replicas", "three_replicas_keep", "power cuts within simulated replicated partitions"),
+    world("simulated quorum", "several_controllers_agree", "power cuts within simulated metadata quorums"),
 ];
 
 const fn world(name: &'static str, filter: &'static str, figure: &'static str) -> Kind {
@@ -79,6 +96,13 @@ const fn world(name: &'static str, filter: &'static str, figure: &'static str) -
         figure,
         faults: &[],
         ..SIMULATED_LOG
+    }
+}
+
+impl Kind {
+    /// What a person calls a world of the simulator.
+    pub fn world(&self) -> &'static str {
+        self.name.trim_start_matches("simulated ")
     }
 }
 
@@ -117,12 +141,17 @@ pub struct State {
     /// By kind.
     #[serde(default)]
     pub faults: BTreeMap<String, u64>,
+    /// What each fault of a cluster cost.
+    #[serde(default)]
+    pub struck: Vec<Struck>,
     /// The commit that was tested.
     pub commit: String,
 }
 
 pub struct Campaign<'a> {
     kind: &'a Kind,
+    /// What the ledger calls it.
+    name: String,
     state: State,
     path: PathBuf,
 }
@@ -130,7 +159,18 @@ pub struct Campaign<'a> {
 impl<'a> Campaign<'a> {
     /// Goes on with a campaign of this size that was ended early on the same commit, or begins one.
     pub fn resume(cache: &Cache, kind: &'a Kind, wanted: u32, seed: Option<u64>) -> anyhow::Result<Self> {
-        let path = cache.path(&format!("crash/{}.json", kind.name.replace(' ', "-")))?;
+        Self::resume_named(cache, kind, kind.name.to_owned(), wanted, seed)
+    }
+
+    /// The same under a name of its own.
+    pub fn resume_named(
+        cache: &Cache,
+        kind: &'a Kind,
+        name: String,
+        wanted: u32,
+        seed: Option<u64>,
+    ) -> anyhow::Result<Self> {
+        let path = cache.path(&format!("crash/{}.json", name.replace(' ', "-")))?;
         let commit = ledger::commit()?;
         let kept = std::fs::read(&path).ok().and_then(|json| serde_json::from_slice::<State>(&json).ok());
         let kept = kept.filter(|state| seed.is_none() && state.wanted == wanted && state.commit == commit);
@@ -142,15 +182,17 @@ impl<'a> Campaign<'a> {
             next_seed: first_seed,
             checked: 0,
             faults: BTreeMap::new(),
+            struck: Vec::new(),
             commit,
         };
         let state = kept.unwrap_or_else(fresh);
-        Ok(Campaign { kind, state, path })
+        Ok(Campaign { kind, name, state, path })
     }
 
-    pub fn run(mut self, test: &Program) -> anyhow::Result<()> {
+    /// Runs to its end; what is known then.
+    pub fn run(mut self, test: &Program) -> anyhow::Result<State> {
         let wanted = self.state.wanted;
-        let step = Step::start(&format!("{wanted} x {}", self.kind.name), "one to two seconds each");
+        let step = Step::start(&format!("{wanted} x {}", self.name), "one to two seconds each");
         while self.state.done < wanted {
             step.progress(&format!("{} of {wanted}", self.state.done));
             let batch = self.kind.batch.min(wanted - self.state.done);
@@ -169,17 +211,22 @@ impl<'a> Campaign<'a> {
                     self::figure(&finished.output, name).context("the test printed no count of faults")?;
                 *self.state.faults.entry((*name).to_owned()).or_default() += count;
             }
+            for struck in strikes::read(&finished.output)? {
+                *self.state.faults.entry(struck.fault.clone()).or_default() += 1;
+                self.state.struck.push(struck);
+            }
             self.state.done += batch;
             self.state.next_seed += if self.kind.is_seeded { u64::from(batch) } else { 1 };
             std::fs::write(&self.path, serde_json::to_vec(&self.state)?)?;
         }
         step.finish(self.kind.success);
-        self.write_down(self.kind.success)?;
-        Ok(std::fs::remove_file(&self.path)?)
+        self.write_down(&[self.kind.success, &strikes::times(&self.state.struck)].concat())?;
+        std::fs::remove_file(&self.path)?;
+        Ok(self.state)
     }
 
     fn write_down(&self, result: &str) -> anyhow::Result<()> {
-        let line = ledger::line(self.kind.name, self.kind.figure, &self.state, result)?;
+        let line = ledger::line(&self.name, self.kind.figure, &self.state, result)?;
         ledger::append(&checkout().join(ledger::PATH), &line)?;
         println!("{line}");
         Ok(())

@@ -13,11 +13,13 @@ use crate::process::Program;
 
 pub const PATH: &str = "docs/reliability/ledger.md";
 
-/// The commit of the checkout, short; with a `+` if it was changed.
+/// The commit of the checkout, short; with a `+` if it was changed, but for what campaigns write down.
 pub fn commit() -> anyhow::Result<String> {
     let git = |arguments: &[&str]| Program::new("git").args(arguments).folder(checkout()).run(None);
     let commit = git(&["rev-parse", "--short=10", "HEAD"])?;
-    let changed = !git(&["status", "--porcelain", "--untracked-files=no"])?.trim().is_empty();
+    let changed = !git(&["status", "--porcelain", "--untracked-files=no", "--", ".", ":!docs/reliability"])?
+        .trim()
+        .is_empty();
     Ok(format!("{}{}", commit.trim(), if changed { "+" } else { "" }))
 }
 
@@ -34,7 +36,9 @@ pub fn line(name: &str, figure: &str, state: &State, result: &str) -> anyhow::Re
     for (name, count) in &state.faults {
         checked += &format!(", {count} {}", name.trim_start_matches("simulated "));
     }
-    Ok(format!("| {} | {commit} | {name} | {done} | {seeds} | {checked} | {result} |", date.trim()))
+    let kernel = Program::new("uname").arg("-sr").run(None)?;
+    let (date, kernel) = (date.trim(), kernel.trim());
+    Ok(format!("| {date} | {commit} | {name} | {done} | {seeds} | {checked} | {result}; {kernel} |"))
 }
 
 /// Adds a line at the end.
@@ -57,11 +61,12 @@ mod tests {
             next_seed: 9,
             checked: 1234,
             faults: [("simulated torn sectors".to_owned(), 5)].into(),
+            struck: Vec::new(),
             commit: "0123456789".to_owned(),
         };
         let line = line("power cut", "acknowledged records checked", &state, "0 lost").unwrap();
-        assert!(line.ends_with(
-            " | 0123456789 | power cut | 100 | 7 to 8 | 1234 acknowledged records, 5 torn sectors | 0 lost |"
+        assert!(line.contains(
+            " | 0123456789 | power cut | 100 | 7 to 8 | 1234 acknowledged records, 5 torn sectors | 0 lost; "
         ));
         let header = include_str!("../../../docs/reliability/ledger.md");
         let columns = |line: &str| line.matches('|').count();

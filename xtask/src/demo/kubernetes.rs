@@ -1,8 +1,9 @@
-//! The story in Kubernetes: Helm, a Cluster, a Topic, a client in a pod.
+//! The story in Kubernetes: Helm, a Cluster of three brokers, a Topic, a client in a pod.
 //!
 //! Invariants: all of the demo's objects live in two namespaces of their own; an existing cluster gets back what it
 //! gave (but for the resource definitions, which Helm keeps). Called by the demo.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -11,7 +12,7 @@ use serde_json::{Value, json};
 
 use crate::cache::{Cache, checkout};
 use crate::debian;
-use crate::demo::place::{Background, Place};
+use crate::demo::place::{Background, Killed, Metrics, Place};
 use crate::demo::prometheus::{free_port, get};
 use crate::demo::transcript::Transcript;
 use crate::demo::{Args, existing, story};
@@ -24,6 +25,7 @@ const SYSTEM: &str = "logspine-system";
 const DEMO: &str = "logspine-demo";
 const NAME: &str = "main";
 const NODE_PORT: u16 = 30092;
+const BROKERS: u8 = 3;
 
 /// The cluster that the demo uses.
 pub struct Cluster {
@@ -113,7 +115,7 @@ fn tell(
     transcript.chapter("Kubernetes");
     match &cluster.own {
         Some(kube) => {
-            kube.up(1)?;
+            kube.up(BROKERS)?;
             kube.import(archives)?;
         }
         None if args.images_loaded => {}
@@ -129,7 +131,7 @@ fn tell(
     let place = create(cache, cluster, transcript)?;
     story::tell(&place, cache, transcript)?;
     transcript.chapter("What the resources say");
-    // The operator saw the broker die, and looks again within seconds.
+    // The operator saw a broker die, and looks again within seconds.
     cluster.await_ready(&format!("cluster.logspine.dev/{NAME}"))?;
     transcript.command("kubectl get clusters,topics,pods,pvc");
     transcript.output(&cluster.kubectl(&["get", "clusters,topics,pods,pvc", "-n", DEMO])?);
@@ -183,8 +185,10 @@ fn create<'a>(cache: &Cache, cluster: &'a Cluster, transcript: &mut Transcript) 
     let internal = listeners.iter().find(|listener| listener["name"] == "internal");
     let bootstrap =
         internal.and_then(|listener| listener["bootstrap"].as_str()).context("no bootstrap in status")?;
-    let pod = status["status"]["brokers"][0]["pod"].as_str().context("no broker in status")?.to_owned();
-    Ok(Demo { cluster, bootstrap: bootstrap.to_owned(), pod })
+    let brokers = status["status"]["brokers"].as_array().context("no brokers in status")?;
+    let pod = |broker: &Value| Some((broker["id"].as_i64()? as i32, broker["pod"].as_str()?.to_owned()));
+    let pods = brokers.iter().filter_map(pod).collect();
+    Ok(Demo { cluster, bootstrap: bootstrap.to_owned(), pods })
 }
 
 fn cluster_object() -> Value {
@@ -194,7 +198,7 @@ fn cluster_object() -> Value {
         "metadata": { "name": NAME, "namespace": DEMO },
         "spec": {
             "image": Product::Broker.image_name(),
-            "pools": [{ "name": "brokers", "replicas": 1, "storage": { "size": "5Gi" } }],
+            "pools": [{ "name": "brokers", "replicas": BROKERS, "storage": { "size": "5Gi" } }],
             "listeners": [
                 { "name": "internal", "type": "internal", "port": 9092 },
                 { "name": "external", "type": "nodePort", "port": 9094, "nodePort": NODE_PORT },
@@ -226,23 +230,23 @@ fn client_object() -> Value {
     })
 }
 
-/// A Cluster in Kubernetes, its broker's pod and its client's.
+/// A Cluster in Kubernetes, and its brokers' pods by their ids.
 struct Demo<'a> {
     cluster: &'a Cluster,
     bootstrap: String,
-    pod: String,
+    pods: BTreeMap<i32, String>,
 }
 
 impl Demo<'_> {
-    fn container_id(&self) -> anyhow::Result<String> {
-        let pod = self.cluster.get("pod", &self.pod)?;
+    fn container_id(&self, pod: &str) -> anyhow::Result<String> {
+        let pod = self.cluster.get("pod", pod)?;
         let id = pod["status"]["containerStatuses"][0]["containerID"].as_str().unwrap_or_default();
         Ok(id.rsplit('/').next().unwrap_or_default().to_owned())
     }
 
     /// The oldest process of the broker's container: our nodes run on this machine's own kernel.
-    fn process(&self) -> anyhow::Result<u32> {
-        let id = self.container_id()?;
+    fn process(&self, pod: &str) -> anyhow::Result<u32> {
+        let id = self.container_id(pod)?;
         let processes = std::fs::read_dir("/proc")?.flatten();
         let ids = processes.filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok());
         let group =
@@ -251,6 +255,36 @@ impl Demo<'_> {
             .min()
             .context("the broker's container has no process")
     }
+
+    /// The brokers that lead the topic's partitions, as a client is told; -1 for none.
+    fn leaders(&self) -> anyhow::Result<Vec<i32>> {
+        let listed = self.shell(&format!("kcat -L -b $BROKERS -m 2 -t {}", self.topic()))?;
+        Ok(listed.lines().filter_map(leader).collect())
+    }
+
+    fn forward(&self, pod: &str) -> anyhow::Result<Metrics> {
+        let address = format!("127.0.0.1:{}", free_port()?);
+        let port = address.rsplit(':').next().unwrap_or_default();
+        let ports = format!("{port}:9644");
+        let forward =
+            self.cluster.program("kubectl").args(["port-forward", "-n", DEMO, &format!("pod/{pod}"), &ports]);
+        let forward = Some(Background(forward.start()?));
+        let started = Instant::now();
+        while get(&address, "/readyz").is_err() {
+            interrupt::check()?;
+            if started.elapsed() > Duration::from_secs(30) {
+                bail!("the admin port of {pod} is not reachable through kubectl port-forward");
+            }
+            std::thread::sleep(Duration::from_millis(100));
+        }
+        Ok(Metrics { address, _forward: forward })
+    }
+}
+
+/// The leader in a line of kcat's list such as `partition 0, leader 1, replicas: 1,2,0, isrs: 1,2,0`.
+fn leader(line: &str) -> Option<i32> {
+    let (_, leader) = line.trim().strip_prefix("partition ")?.split_once("leader ")?;
+    leader.split(',').next()?.trim().parse().ok()
 }
 
 impl Place for Demo<'_> {
@@ -263,48 +297,54 @@ impl Place for Demo<'_> {
         self.cluster.own.as_ref().map(|kube| format!("{}:{NODE_PORT}", kube.node_address()))
     }
 
-    fn kill_broker(&self) -> anyhow::Result<String> {
+    fn victim(&self) -> &'static str {
+        "a partition's leader"
+    }
+
+    fn kill_broker(&self) -> anyhow::Result<Killed> {
+        let broker = *self.leaders()?.first().context("the topic has no partition")?;
+        let pod = self.pods.get(&broker).with_context(|| format!("no pod of broker {broker} in status"))?;
         if self.cluster.own.is_none() {
             // Somebody else's nodes are out of reach: the nearest thing is to have the kubelet kill it at once.
-            let arguments = ["delete", "pod", &self.pod, "-n", DEMO, "--grace-period=0", "--force"];
+            let arguments = ["delete", "pod", pod, "-n", DEMO, "--grace-period=0", "--force"];
             self.cluster.kubectl(&arguments)?;
-            return Ok(format!("kubectl {}", arguments.join(" ")));
+            return Ok(Killed { how: format!("kubectl {}", arguments.join(" ")), broker });
         }
-        let process = self.process()?;
+        let process = self.process(pod)?;
         signal(process, "KILL");
-        Ok(format!("kill -KILL {process}   # the broker's process in pod {}", self.pod))
+        Ok(Killed { how: format!("kill -KILL {process}   # the broker's process in pod {pod}"), broker })
     }
 
-    fn await_broker(&self) -> anyhow::Result<()> {
+    fn await_service(&self, killed: &Killed) -> anyhow::Result<&'static str> {
         let started = Instant::now();
-        let line = "kcat -L -b $BROKERS -m 2 >/dev/null";
-        while self.shell(line).is_err() {
+        let has_moved =
+            |leaders: Vec<i32>| leaders.iter().all(|leader| ![-1, killed.broker].contains(leader));
+        while !self.leaders().is_ok_and(has_moved) {
             interrupt::check()?;
             if started.elapsed() > Duration::from_secs(90) {
-                bail!("the broker does not serve again within 90 s");
-            }
-            std::thread::sleep(Duration::from_millis(200));
-        }
-        Ok(())
-    }
-
-    fn metrics(&self) -> anyhow::Result<(String, Option<Background>)> {
-        let address = format!("127.0.0.1:{}", free_port()?);
-        let port = address.rsplit(':').next().unwrap_or_default().to_owned();
-        let forward = self
-            .cluster
-            .program("kubectl")
-            .args(["port-forward", "-n", DEMO, &format!("pod/{}", self.pod), &format!("{port}:9644")])
-            .start()?;
-        let forward = Background(forward);
-        let started = Instant::now();
-        while get(&address, "/readyz").is_err() {
-            interrupt::check()?;
-            if started.elapsed() > Duration::from_secs(30) {
-                bail!("the broker's admin port is not reachable through kubectl port-forward");
+                bail!("no other broker leads the partitions of broker {} within 90 s", killed.broker);
             }
             std::thread::sleep(Duration::from_millis(100));
         }
-        Ok((address, Some(forward)))
+        Ok("the other brokers lead its partitions")
+    }
+
+    fn metrics(&self) -> anyhow::Result<Vec<Metrics>> {
+        self.pods.values().map(|pod| self.forward(pod)).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn leaders_are_read_from_the_list_of_a_client() {
+        assert_eq!(leader("    partition 0, leader 1, replicas: 1,2,0, isrs: 1,2,0"), Some(1));
+        assert_eq!(
+            leader("    partition 0, leader -1, replicas: 1, isrs: , Broker: Leader not available"),
+            Some(-1)
+        );
+        assert_eq!(leader("  topic \"orders\" with 3 partitions:"), None);
     }
 }

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, bail};
 
 use crate::cache::Cache;
-use crate::demo::place::{Background, Place};
+use crate::demo::place::{Background, Killed, Metrics, Place};
 use crate::demo::prometheus::{free_port, get};
 use crate::demo::story;
 use crate::demo::transcript::Transcript;
@@ -119,18 +119,22 @@ impl Place for Local {
         Some(self.bootstrap())
     }
 
-    fn kill_broker(&self) -> anyhow::Result<String> {
+    fn victim(&self) -> &'static str {
+        "the broker's process"
+    }
+
+    fn kill_broker(&self) -> anyhow::Result<Killed> {
         let process = self.process.lock().expect("nobody panics with it").take().context("no broker runs")?;
         let id = process.0.id();
         signal(id, "KILL");
-        Ok(format!("kill -KILL {id}"))
+        Ok(Killed { how: format!("kill -KILL {id}"), broker: 0 })
     }
 
-    fn await_broker(&self) -> anyhow::Result<()> {
-        self.start()
+    fn await_service(&self, _: &Killed) -> anyhow::Result<&'static str> {
+        self.start().map(|()| "the broker serves again")
     }
 
-    fn metrics(&self) -> anyhow::Result<(String, Option<Background>)> {
-        Ok((format!("127.0.0.1:{}", self.admin_port), None))
+    fn metrics(&self) -> anyhow::Result<Vec<Metrics>> {
+        Ok(vec![Metrics { address: format!("127.0.0.1:{}", self.admin_port), _forward: None }])
     }
 }

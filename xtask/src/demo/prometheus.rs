@@ -1,4 +1,4 @@
-//! A real Prometheus (Debian's) that scrapes the broker for as long as the story asks it.
+//! A real Prometheus (Debian's) that scrapes the brokers for as long as the story asks it.
 //!
 //! Invariants: runs from the cache without being installed, keeps its data in a folder of the cache, listens on
 //! loopback only and ends with the value. Called by the story.
@@ -14,7 +14,7 @@ use serde_json::Value;
 use crate::cache::Cache;
 use crate::debian;
 use crate::demo::apache::Bookmark;
-use crate::demo::place::Background;
+use crate::demo::place::{Background, Metrics};
 use crate::process::Program;
 
 const READY_WITHIN: Duration = Duration::from_secs(30);
@@ -26,13 +26,13 @@ pub struct Prometheus {
 }
 
 impl Prometheus {
-    /// Starts it on a free port with one target.
-    pub fn start(cache: &Cache, target: &str) -> anyhow::Result<Prometheus> {
+    /// Starts it on a free port; it has scraped every broker when this returns.
+    pub fn start(cache: &Cache, brokers: &[Metrics]) -> anyhow::Result<Prometheus> {
         let binary = debian::unpack(cache, "prometheus")?.join("usr/bin/prometheus");
         let folder = cache.folder("demo/prometheus")?;
         let data = folder.join("data");
         let _ = std::fs::remove_dir_all(&data);
-        let config = config_file(&folder, target)?;
+        let config = config_file(&folder, brokers)?;
         let address = format!("127.0.0.1:{}", free_port()?);
         let process = Program::new(binary)
             .arg(format!("--config.file={}", config.display()))
@@ -42,10 +42,10 @@ impl Prometheus {
             .start()?;
         let prometheus = Prometheus { address, _process: Background(process) };
         let started = Instant::now();
-        while !prometheus.sum("up").is_ok_and(|up| up == Some(1)) {
+        while !prometheus.sum("up").is_ok_and(|up| up == Some(brokers.len() as u64)) {
             if started.elapsed() > READY_WITHIN {
                 bail!(
-                    "Prometheus has not scraped {target} within {} s; its log is {}",
+                    "Prometheus has not scraped every broker within {} s; its log is {}",
                     READY_WITHIN.as_secs(),
                     folder.join("log").display()
                 );
@@ -85,11 +85,13 @@ impl Prometheus {
     }
 }
 
-fn config_file(folder: &std::path::Path, target: &str) -> anyhow::Result<PathBuf> {
+fn config_file(folder: &std::path::Path, brokers: &[Metrics]) -> anyhow::Result<PathBuf> {
     let path = folder.join("prometheus.yml");
+    let targets: Vec<String> = brokers.iter().map(|broker| format!("'{}'", broker.address)).collect();
+    let targets = targets.join(", ");
     let text = format!(
         "global: {{ scrape_interval: 1s }}\nscrape_configs:\n  - job_name: logspine\n    static_configs:\n      \
-         - targets: ['{target}']\n"
+         - targets: [{targets}]\n"
     );
     std::fs::write(&path, text)?;
     Ok(path)

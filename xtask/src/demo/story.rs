@@ -90,9 +90,9 @@ fn replay(place: &dyn Place, transcript: &mut Transcript) -> anyhow::Result<()> 
     Ok(())
 }
 
-/// Kills the broker while a client writes, and returns how many more records there are then.
+/// Kills a broker while a client writes, and returns how many more records there are then.
 fn kill_under_load(place: &dyn Place, cache: &Cache, transcript: &mut Transcript) -> anyhow::Result<u64> {
-    transcript.chapter("SIGKILL of the broker's process under load");
+    transcript.chapter(&format!("SIGKILL of {} under load", place.victim()));
     let Some(bootstrap) = place.address_for_tools() else {
         transcript.fact(
             "no load: Apache's producer runs on this machine, and the brokers are not reachable from it",
@@ -118,12 +118,11 @@ fn kill_under_load(place: &dyn Place, cache: &Cache, transcript: &mut Transcript
 }
 
 fn kill(place: &dyn Place, transcript: &Transcript) -> anyhow::Result<()> {
-    let how = place.kill_broker()?;
-    transcript.command(&how);
-    let killed = Instant::now();
-    place.await_broker()?;
-    transcript
-        .fact(&format!("the broker serves again {:.1} s after its death", killed.elapsed().as_secs_f64()));
+    let killed = place.kill_broker()?;
+    transcript.command(&killed.how);
+    let died = Instant::now();
+    let served = place.await_service(&killed)?;
+    transcript.fact(&format!("{served} {:.1} s after its death", died.elapsed().as_secs_f64()));
     Ok(())
 }
 
@@ -169,8 +168,8 @@ fn compare_lag(place: &dyn Place, cache: &Cache, transcript: &mut Transcript) ->
         GROUPS.len()
     );
 
-    let (target, _forward) = place.metrics()?;
-    let prometheus = Prometheus::start(cache, &target)?;
+    let brokers = place.metrics()?;
+    let prometheus = Prometheus::start(cache, &brokers)?;
     let started = Instant::now();
     loop {
         let offsets = prometheus.by_bookmark("kafka_consumergroup_current_offset", place.topic())?;

@@ -22,10 +22,12 @@ use wire::Client;
 
 /// What `--check` allows, and what we aim at.
 const START_MAX_MS: f64 = 400.0;
-const REST_MAX_BYTES: u64 = 40 << 20;
-const AIMS: &str = "aims: 100 ms and 20 MiB; gates: 400 ms and 40 MiB";
+const REST_MAX_BYTES: u64 = 20 << 20;
+const REST_MAX_PERCENT: f64 = 0.5;
+const AIMS: &str = "aims: 100 ms, 20 MiB, 0.1 % of a core; gates: 400 ms, 20 MiB, 0.5 %";
 
-const REST: Duration = Duration::from_secs(5);
+/// After the first record; the processor's time counts from the second part on.
+const REST: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(4)];
 const ACKNOWLEDGED_WITHIN: Duration = Duration::from_secs(30);
 const STOPPED_WITHIN: Duration = Duration::from_secs(30);
 
@@ -34,7 +36,7 @@ pub struct Args {
     /// A table for people, JSON for scripts
     #[arg(short, long, value_enum, default_value = "table")]
     output: Format,
-    /// Fail above 400 ms of start or 40 MiB at rest
+    /// Fail above 400 ms of start, 20 MiB or 0.5 % of a core at rest
     #[arg(long)]
     check: bool,
     /// Starts of each kind; the median counts
@@ -64,6 +66,8 @@ struct Footprint {
     restart_after_kill_ms: f64,
     /// Five seconds after the first record, nobody connected.
     rest_bytes: u64,
+    /// Of one core, meanwhile.
+    rest_percent: f64,
     threads: u64,
     /// Archives in the cache, by name; `cargo xtask image` makes them.
     image_bytes: Vec<(String, u64)>,
@@ -87,12 +91,16 @@ pub fn run(args: &Args) -> anyhow::Result<()> {
 
 fn measure(cache: &Cache, binary: &Path, starts: u32) -> anyhow::Result<Footprint> {
     let (mut first, mut again, mut killed) = (Vec::new(), Vec::new(), Vec::new());
-    let (mut rest_bytes, mut threads) = (0, 0);
+    let (mut rest_bytes, mut rest_percent, mut threads) = (0, Vec::new(), 0);
     for _ in 0..starts {
         let place = Place::new(cache, binary)?;
         let (broker, took_ms) = place.start(Client::create_topic)?;
         first.push(took_ms);
-        std::thread::sleep(REST); // The figure is what is left after this rest.
+        std::thread::sleep(REST[0]); // What the first record has left to do.
+        let before = processor_time(&broker)?;
+        std::thread::sleep(REST[1]); // What is measured.
+        let used = processor_time(&broker)?.saturating_sub(before);
+        rest_percent.push(100.0 * used.as_secs_f64() / REST[1].as_secs_f64());
         rest_bytes = rest_bytes.max(status(&broker, "VmRSS:")? * 1024);
         threads = threads.max(status(&broker, "Threads:")?);
         stop(broker)?;
@@ -107,6 +115,7 @@ fn measure(cache: &Cache, binary: &Path, starts: u32) -> anyhow::Result<Footprin
         restart_ms: median(&mut again),
         restart_after_kill_ms: median(&mut killed),
         rest_bytes,
+        rest_percent: median(&mut rest_percent),
         threads,
         image_bytes: images(cache)?,
     })
@@ -177,6 +186,17 @@ fn status(process: &Background, field: &str) -> anyhow::Result<u64> {
     Ok(number.parse()?)
 }
 
+/// That of all its threads so far.
+fn processor_time(process: &Background) -> anyhow::Result<Duration> {
+    let mut sum = Duration::ZERO;
+    for thread in std::fs::read_dir(format!("/proc/{}/task", process.0.id()))? {
+        let Ok(text) = std::fs::read_to_string(thread?.path().join("schedstat")) else { continue };
+        let nanoseconds = text.split_whitespace().next().context("an empty schedstat")?;
+        sum += Duration::from_nanos(nanoseconds.parse()?);
+    }
+    Ok(sum)
+}
+
 fn median(values: &mut [f64]) -> f64 {
     values.sort_by(f64::total_cmp);
     values.get(values.len() / 2).copied().unwrap_or(f64::NAN)
@@ -206,6 +226,7 @@ fn print(footprint: &Footprint) {
     line("start to first acknowledged record, after a clean stop", ms(footprint.restart_ms));
     line("start to first acknowledged record, after kill -9", ms(footprint.restart_after_kill_ms));
     line("memory at rest", format!("{}, {} threads", bytes(footprint.rest_bytes), footprint.threads));
+    line("processor at rest", format!("{:.3} % of a core", footprint.rest_percent));
     for (name, size) in &footprint.image_bytes {
         line(&format!("image {name}"), bytes(*size));
     }
@@ -223,6 +244,8 @@ fn check(footprint: &Footprint) -> anyhow::Result<()> {
         bytes(rest_bytes),
         bytes(REST_MAX_BYTES)
     );
+    let percent = footprint.rest_percent;
+    ensure!(percent <= REST_MAX_PERCENT, "{percent:.2} % of a core at rest, more than {REST_MAX_PERCENT} %");
     Ok(())
 }
 
@@ -237,17 +260,19 @@ mod tests {
             restart_ms: 80.0,
             restart_after_kill_ms: START_MAX_MS,
             rest_bytes: REST_MAX_BYTES,
+            rest_percent: REST_MAX_PERCENT,
             threads: 9,
             image_bytes: Vec::new(),
         }
     }
 
     #[test]
-    fn the_gates_hold_every_kind_of_start_and_the_memory() {
+    fn the_gates_hold_every_kind_of_start_and_the_rest() {
         assert!(check(&footprint()).is_ok());
         let late = Footprint { restart_ms: START_MAX_MS + 1.0, ..footprint() };
         assert_eq!(check(&late).expect_err("late").to_string(), "a start takes 401 ms, more than 400");
         assert!(check(&Footprint { rest_bytes: REST_MAX_BYTES + 1, ..footprint() }).is_err());
+        assert!(check(&Footprint { rest_percent: REST_MAX_PERCENT + 0.1, ..footprint() }).is_err());
     }
 
     #[test]

@@ -45,6 +45,10 @@ const SOURCE: &str = "broker/protocol/src";
 pub fn run(args: &Args) -> anyhow::Result<()> {
     let root = output::repository_root();
     let mut outputs = generate(&root)?;
+    if !args.check {
+        // The pages come from programs that are built with this code.
+        output::write(&root, &outputs, &folders())?;
+    }
     outputs.extend(reference::pages()?);
     if args.check {
         output::check(&root, &outputs, &folders())?;

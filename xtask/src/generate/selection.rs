@@ -49,13 +49,17 @@ pub const APIS: &[&str] = &[
     "DescribeUserScramCredentials",
     "AlterUserScramCredentials",
     "DescribeQuorum",
+    "UpdateFeatures",
     "DescribeCluster",
     "DescribeProducers",
     "DescribeTransactions",
     "ListTransactions",
     "ConsumerGroupHeartbeat",
     "ConsumerGroupDescribe",
+    "UnregisterBroker",
     "DescribeTopicPartitions",
+    "AddRaftVoter",
+    "RemoveRaftVoter",
 ];
 
 /// A family of record schemas.

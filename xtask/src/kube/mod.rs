@@ -7,7 +7,7 @@
 
 mod build;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::bail;
@@ -92,6 +92,11 @@ impl Kube {
             debug_assert!(written.path.starts_with(&kube.home), "cluster.sh imports what is in kube/images");
         }
         Ok(kube)
+    }
+
+    /// The folder that `cluster.sh` works in.
+    pub fn home(&self) -> &Path {
+        &self.home
     }
 
     pub fn bin(&self) -> PathBuf {

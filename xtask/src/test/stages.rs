@@ -1,12 +1,13 @@
 //! THE table of tests: name, promise, commands, needs, budget in seconds, and the share of the full counts that
 //! CI runs. `cargo xtask test --list` prints it.
 //!
-//! Invariants: a command is a line that a person can type in the checkout; all budgets together stay within 35
-//! minutes warm and 75 cold on two cores, and a stage that overruns its own lowers its share, not its promise.
+//! Invariants: a command is a line that a person can type in the checkout; all budgets together stay within 40
+//! minutes warm and 80 cold on two cores, and a stage that overruns its own lowers its share, not its promise.
 
 use std::time::Duration;
 
 use crate::cargo_tools::CargoTool;
+use crate::chaos;
 use crate::test::needs::Need;
 
 /// Seconds on two cores, with everything in the cache and with nothing.
@@ -136,7 +137,7 @@ pub const STAGES: &[Stage] = &[
             "cargo nextest run --locked -p logspine --features count-allocations \
              -E binary(request_cost)+binary(scrape_cost) --test-threads 1",
             "cargo build --locked -p logspine",
-            "cargo nextest run --locked -p logspine-e2e -E !binary(/^kube_/)&kind(test)",
+            "cargo nextest run --locked -p logspine-e2e -E !binary(/^(kube|chaos)_/)&kind(test)",
         ],
         needs: &[
             Need::Cargo(CargoTool::Nextest),
@@ -150,6 +151,21 @@ pub const STAGES: &[Stage] = &[
             Share { variable: "LOGSPINE_KILLS", ci: "20", full: "1000" },
             Share { variable: "LOGSPINE_CUTS", ci: "10", full: "1000" },
         ],
+    },
+    Stage {
+        name: "chaos",
+        promise: "a cluster of three loses, doubles and reorders nothing, whatever strikes it",
+        commands: &["cargo nextest run --locked -p logspine-e2e -E binary(/^chaos_/)"],
+        needs: &[
+            Need::LinuxRoot,
+            Need::Cargo(CargoTool::Nextest),
+            Need::KafkaLibs,
+            Need::PythonClients,
+            Need::Debian("The chaos tests", chaos::PACKAGES),
+            Need::BrokerPath,
+        ],
+        budget: Budget { warm_s: 90, cold_s: 150 },
+        shares: &[Share { variable: "LOGSPINE_FAULTS", ci: "3", full: "1000" }],
     },
     Stage {
         name: "fuzz",
@@ -172,7 +188,7 @@ pub const STAGES: &[Stage] = &[
         promise: "broker and operator are static programs in images without anything else, and a request costs no more than its gates",
         commands: &["cargo xtask image broker operator faulty-operator", "cargo xtask bench gates"],
         needs: &[],
-        budget: Budget { warm_s: 270, cold_s: 840 },
+        budget: Budget { warm_s: 270, cold_s: 700 },
         shares: &[],
     },
     Stage {
@@ -182,6 +198,14 @@ pub const STAGES: &[Stage] = &[
         needs: &[Need::LinuxRoot, Need::Cargo(CargoTool::Nextest)],
         budget: Budget { warm_s: 800, cold_s: 1200 },
         shares: &[Share { variable: "LOGSPINE_REST_SECONDS", ci: "300", full: "3600" }],
+    },
+    Stage {
+        name: "nodes",
+        promise: "a Cluster on three nodes survives the loss of any one, restarts and grows under load",
+        commands: &["cargo xtask e2e --nodes 3"],
+        needs: &[Need::LinuxRoot, Need::Cargo(CargoTool::Nextest)],
+        budget: Budget { warm_s: 220, cold_s: 260 },
+        shares: &[],
     },
     Stage {
         name: "demo",
@@ -214,7 +238,7 @@ mod tests {
     #[test]
     fn all_budgets_together_fit_the_project_s_own() {
         let total = |pick: fn(&Budget) -> u64| STAGES.iter().map(|stage| pick(&stage.budget)).sum::<u64>();
-        assert!(total(|budget| budget.warm_s) <= 35 * 60);
-        assert!(total(|budget| budget.cold_s) <= 75 * 60);
+        assert!(total(|budget| budget.warm_s) <= 40 * 60);
+        assert!(total(|budget| budget.cold_s) <= 80 * 60);
     }
 }

@@ -7,10 +7,13 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -47,8 +50,24 @@ func must(err error) {
 	}
 }
 
+// Asks until there is an answer: a client that knows no broker yet gives up when the first address it tries is dead.
+func patiently[Answer any](ask func() (Answer, error)) Answer {
+	var answer Answer
+	var err error
+	waitFor(func() bool {
+		answer, err = ask()
+		return err == nil || !errors.Is(err, syscall.ECONNREFUSED)
+	})
+	must(err)
+	return answer
+}
+
 func client(more ...kgo.Opt) *kgo.Client {
-	opts := []kgo.Opt{kgo.SeedBrokers(bootstrap), kgo.FetchMaxWait(20 * time.Millisecond)}
+	opts := []kgo.Opt{
+		kgo.SeedBrokers(strings.Split(bootstrap, ",")...), kgo.FetchMaxWait(20 * time.Millisecond),
+		// A broker that dies before its first answer on a connection is otherwise taken for one that wants SASL.
+		kgo.AlwaysRetryEOF(),
+	}
 	made, err := kgo.NewClient(append(opts, more...)...)
 	must(err)
 	return made
@@ -76,8 +95,7 @@ func read(phase string, record *kgo.Record) {
 
 // From these offsets to where the partitions end now.
 func readToEnd(phase string, reader *kgo.Client, positions map[int32]int64) {
-	ends, err := kadm.NewClient(reader).ListEndOffsets(ctx, topic)
-	must(err)
+	ends := patiently(func() (kadm.ListedOffsets, error) { return kadm.NewClient(reader).ListEndOffsets(ctx, topic) })
 	behind := func() bool {
 		for partition, position := range positions {
 			end, _ := ends.Lookup(topic, partition)
@@ -122,8 +140,9 @@ func replay() {
 func readFromTime(at int64) {
 	reader := client(kgo.ConsumePartitions(everyPartition(func(int32) kgo.Offset { return kgo.NewOffset().AfterMilli(at) })))
 	defer reader.Close()
-	found, err := kadm.NewClient(reader).ListOffsetsAfterMilli(ctx, at, topic)
-	must(err)
+	found := patiently(func() (kadm.ListedOffsets, error) {
+		return kadm.NewClient(reader).ListOffsetsAfterMilli(ctx, at, topic)
+	})
 	positions := map[int32]int64{}
 	found.Each(func(place kadm.ListedOffset) { positions[place.Partition] = place.Offset })
 	readToEnd("time", reader, positions)
@@ -209,8 +228,9 @@ func groupOfThree(phase string, balancer func() kgo.GroupBalancer) {
 	}
 	asker := client()
 	defer asker.Close()
-	committed, err := kadm.NewClient(asker).FetchOffsets(ctx, "story-"+phase)
-	must(err)
+	committed := patiently(func() (kadm.OffsetResponses, error) {
+		return kadm.NewClient(asker).FetchOffsets(ctx, "story-"+phase)
+	})
 	committed.Each(func(offset kadm.OffsetResponse) { tell("committed", phase, offset.Partition, offset.At) })
 }
 

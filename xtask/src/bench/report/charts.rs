@@ -214,6 +214,8 @@ fn head(svg: &mut Svg, title: &str, legend: &[(&str, &str)]) {
 fn growth(results: &[CellResult], id: &str, title: &str, axis: &str) -> String {
     const BOTTOM: f64 = 340.0;
     const LINE_LEFT: f64 = 80.0;
+    /// Below the unit of the axis, so that the highest point's label has its own place.
+    const LINE_TOP: f64 = TOP + 22.0;
     let mut svg = Svg::new(WIDTH, BOTTOM + 56.0);
     head(&mut svg, title, &[(OURS, "Logspine"), (KAFKA, "Apache Kafka")]);
     let mut lines: Vec<(&str, Vec<(f64, f64)>)> = Vec::new();
@@ -240,7 +242,7 @@ fn growth(results: &[CellResult], id: &str, title: &str, axis: &str) -> String {
     }
     let xs: Vec<f64> = points.iter().map(|point| point.0).collect();
     let ys: Vec<f64> = points.iter().map(|point| point.1).collect();
-    let (across, up) = (Scale::logarithmic(&xs, LINE_LEFT, RIGHT), Scale::linear(&ys, BOTTOM, TOP));
+    let (across, up) = (Scale::logarithmic(&xs, LINE_LEFT, RIGHT), Scale::linear(&ys, BOTTOM, LINE_TOP));
     for tick in up.ticks() {
         svg.line((LINE_LEFT, up.at(tick)), (RIGHT, up.at(tick)), GRID, 1.0);
         svg.text(LINE_LEFT - 10.0, up.at(tick) + 4.0, 12.0, Anchor::End, FAINT, &short(tick));

@@ -4,9 +4,10 @@
 //! and aims that are not met are named, never left out. Called by the benchmark, by people and by a test.
 
 mod charts;
+pub mod failover;
 mod judge;
 mod pages;
-mod svg;
+pub mod svg;
 
 use std::path::PathBuf;
 
@@ -59,7 +60,7 @@ fn files() -> anyhow::Result<Vec<(PathBuf, String)>> {
     let readme = std::fs::read_to_string(checkout().join("README.md"))?;
     let mut files = vec![
         (PathBuf::from("README.md"), with_table(&readme, &pages::readme_table(&results))?),
-        (PathBuf::from("docs/benchmarks/README.md"), pages::page(&results)),
+        (PathBuf::from("docs/benchmarks/README.md"), pages::page(&results, &failover::read()?)),
     ];
     for (name, svg) in charts::all(&results) {
         files.push((PathBuf::from(format!("docs/benchmarks/{name}.svg")), svg));

@@ -5,6 +5,7 @@
 
 use std::fmt::Write as _;
 
+use super::failover::{self, Faults};
 use super::judge::{Judged, judge, probe_name, short, times_better};
 use crate::bench::cells::{CELLS, Cell};
 use crate::bench::contender::Contender;
@@ -77,13 +78,14 @@ pub fn summary(results: &[CellResult]) -> String {
 }
 
 /// docs/benchmarks/README.md.
-pub fn page(results: &[CellResult]) -> String {
+pub fn page(results: &[CellResult], faults: &Faults) -> String {
     let mut text = HEAD.to_owned();
     if results.is_empty() {
         text += "Nothing has been measured yet.\n";
         return text;
     }
     let _ = writeln!(text, "## Aims\n\n{}", aims(results));
+    text += &failover::section(faults);
     text += PLOTS;
     let _ = writeln!(
         text,
@@ -158,7 +160,7 @@ fn missing(results: &[CellResult]) -> String {
     let absent = CELLS.iter().filter(|cell| results.iter().all(|result| result.cell != cell.id));
     let lines: String =
         absent.map(|cell| format!("* **{}** {}: {}\n", cell.id, cell.title, cell.parameters)).collect();
-    let outside = "* **W11** replication and **W16** groups and churn: not part of this benchmark yet.\n";
+    let outside = "* **W16** groups and churn: not part of this benchmark yet.\n";
     lines + outside
 }
 
@@ -245,6 +247,8 @@ const COLUMNS: &[Column] = &[
         scale: 1.0 / 1_048_576.0,
     },
     Column { name: "topic made in s", pointer: "/topic_ready_s", scale: 1.0 },
+    Column { name: "at rest: B/partition", pointer: "/at_rest/rss_bytes_per_partition", scale: 1.0 },
+    Column { name: "% of a processor", pointer: "/at_rest/cpu_percent", scale: 1.0 },
     Column { name: "replay MB/s", pointer: "/replay/fetched/mb_per_s", scale: 1.0 },
     Column { name: "system calls/1000 requests", pointer: "", scale: 1.0 },
 ];

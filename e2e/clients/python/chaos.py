@@ -1,0 +1,136 @@
+"""Load of the chaos tests by librdkafka at its default settings: a producer, a reader of everything, a group of two.
+
+Each tick one record leaves for every partition. What was asked and answered is printed as `e2e/src/chaos/told.rs` reads
+it, with the time of the machine's monotonic clock. The line "stop" on standard input ends the producer once all is
+answered; the end of standard input ends the rest.
+Run: python3 chaos.py BOOTSTRAP TOPIC PARTITIONS WRITER TICK_MS
+"""
+
+import sys
+import threading
+import time
+
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+
+bootstrap, topic, partitions, writer, tick_s = (*sys.argv[1:3], int(sys.argv[3]), sys.argv[4], int(sys.argv[5]) / 1000)
+QUIET = {"bootstrap.servers": bootstrap, "log_level": 0}
+CHUNK, CHUNK_S = 100, 0.1
+now = time.monotonic_ns
+printing = threading.Lock()
+stop, over = threading.Event(), threading.Event()
+
+
+def tell(*fact):
+    with printing:
+        print(*fact)
+
+
+def produce():
+    producer = Producer({**QUIET, "acks": "all", "enable.idempotence": True})
+
+    def answered(error, message):
+        value = message.value().decode()
+        if error:
+            tell("fail", value, error.name(), now())
+        else:
+            # Nobody was told an offset if only a later record's answer arrived: the broker takes none without those before it.
+            tell("ack", value, -1 if message.offset() is None else message.offset(), now())
+
+    def await_answers():
+        while not flushed.is_set():
+            producer.poll(0.1)
+
+    flushed = threading.Event()
+    threading.Thread(target=await_answers).start()
+    number = 0
+    while not stop.wait(tick_s):
+        for partition in range(partitions):
+            value = f"w{writer}-{number}"
+            number += 1
+            tell("send", value, partition, now())
+            producer.produce(topic, value, partition=partition, on_delivery=answered)
+    producer.flush()
+    flushed.set()
+    tell("stopped")
+
+
+class Reader:
+    """Gathers what single polls return, so that a line tells and a commit covers more than one record."""
+
+    def __init__(self, name, config):
+        self.name, self.chunk = name, {}
+        self.began = now()
+        self.consumer = Consumer({**QUIET, "auto.offset.reset": "earliest", "enable.auto.commit": False, **config})
+
+    def run(self):
+        while not over.is_set():
+            message = self.consumer.poll(CHUNK_S)
+            if message is not None and message.error():
+                tell("error", self.name, message.error().name())
+            elif message is not None:
+                self.chunk.setdefault(message.partition(), []).append((message.offset(), message.value().decode()))
+            is_full = sum(map(len, self.chunk.values())) >= CHUNK or now() - self.began > CHUNK_S * 1e9
+            if message is None or is_full:
+                self.done(self.flush())
+        self.consumer.close()
+
+    def flush(self):
+        """Tells what was gathered; the positions behind it."""
+        ended = now()
+        for partition, records in self.chunk.items():
+            tell("read", self.name, partition, self.began, ended, *(word for record in records for word in record))
+        positions = {partition: records[-1][0] + 1 for partition, records in self.chunk.items()}
+        self.chunk, self.began = {}, ended
+        return positions
+
+    def done(self, positions):
+        pass
+
+
+class Member(Reader):
+    """Commits what it was given before it asks for more."""
+
+    def __init__(self, name):
+        super().__init__(name, {"group.id": "librdkafka-group"})
+        self.consumer.subscribe([topic], on_assign=self.given, on_revoke=lambda *_: self.done(self.flush()))
+
+    def given(self, _, given):
+        self.flush()
+        for place in given:
+            tell("hold", self.name, place.partition, now())
+
+    def done(self, positions):
+        if not positions:
+            return
+        began, outcome = now(), "done"
+        try:
+            offsets = [TopicPartition(topic, partition, offset) for partition, offset in positions.items()]
+            failed = [place.error for place in self.consumer.commit(offsets=offsets, asynchronous=False) if place.error]
+            outcome = failed[0].name() if failed else outcome
+        except KafkaException as error:
+            outcome = error.args[0].name()
+        ended = now()
+        for partition, offset in positions.items():
+            tell("commit", self.name, partition, began, ended, outcome, offset)
+
+
+def flush_often():
+    while True:
+        time.sleep(0.02)
+        with printing:
+            sys.stdout.flush()
+
+
+everything = Reader("librdkafka", {"group.id": "unused"})
+everything.consumer.assign([TopicPartition(topic, partition, 0) for partition in range(partitions)])
+members = [Member("librdkafka-group/1"), Member("librdkafka-group/2")]
+running = [threading.Thread(target=run) for run in (produce, everything.run, *(member.run for member in members))]
+for thread in running:
+    thread.start()
+threading.Thread(target=flush_often, daemon=True).start()
+for _ in sys.stdin:
+    stop.set()
+over.set()
+for thread in running:
+    thread.join()
+tell("end")
