@@ -11,7 +11,7 @@ use logspine_protocol::messages::describe_quorum::{
 };
 
 use super::RequestContext;
-use crate::controller::{Description, QuorumAnswer, QuorumRequest, Standing};
+use crate::controller::{Description, Standing};
 
 /// A leader is elected within a few seconds, or not at all.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -28,9 +28,8 @@ pub async fn handle(
         return refuse(ErrorCode::UnknownTopicOrPartition, "only the metadata log has a quorum");
     }
     let deadline = context.received_at + PATIENCE;
-    match context.broker.metadata.quorum(QuorumRequest::Describe, deadline).await {
-        Ok(QuorumAnswer::Description(description)) => answer(&description),
-        Ok(_) => refuse(ErrorCode::UnknownServerError, "the leader answered something else"),
+    match context.broker.metadata.describe_quorum(deadline).await {
+        Ok(description) => answer(&description),
         Err(error) => refuse(ErrorCode::BrokerNotAvailable, &error.to_string()),
     }
 }

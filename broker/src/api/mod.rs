@@ -170,7 +170,7 @@ apis! {
     DescribeQuorum, describe_quorum, DescribeQuorumRequest, 0..=2,
         "Positions count entries of the metadata log, not its records.";
     AddRaftVoter, add_raft_voter, AddRaftVoterRequest, 0..=1,
-        "Answered when the node is taken in; it votes once it has caught up.";
+        "The node must be an observer, as every running broker is; it is reached where it said, not where the request says.";
     RemoveRaftVoter, remove_raft_voter, RemoveRaftVoterRequest, 0..=0;
     UnregisterBroker, unregister_broker, UnregisterBrokerRequest, 0..=0;
     UpdateFeatures, update_features, UpdateFeaturesRequest, 0..=2;

@@ -1,27 +1,41 @@
 //! From what the metadata quorum answers to Kafka's codes, for the APIs that change its members.
 
 use logspine_protocol::error::ErrorCode;
+use logspine_protocol::wire::Str;
 
 use super::RequestContext;
 use crate::controller::{NoLeader, QuorumAnswer};
 
-/// A code and a sentence; none where all went well.
-pub type Said = (ErrorCode, Option<String>);
+/// Why the voters are not as asked.
+pub struct Refused(pub ErrorCode, pub String);
 
-pub fn of_change(answer: Result<QuorumAnswer, NoLeader>) -> Said {
+impl From<NoLeader> for Refused {
+    fn from(error: NoLeader) -> Refused {
+        Refused(ErrorCode::RequestTimedOut, error.to_string())
+    }
+}
+
+pub fn of_change(answer: QuorumAnswer) -> Result<(), Refused> {
     match answer {
-        Ok(QuorumAnswer::Done) => (ErrorCode::None, None),
-        Ok(QuorumAnswer::Refused(sentence)) => (ErrorCode::InvalidRequest, Some(sentence)),
-        Ok(_) => (ErrorCode::UnknownServerError, Some("the leader answered something else".to_owned())),
-        Err(error) => (ErrorCode::RequestTimedOut, Some(error.to_string())),
+        QuorumAnswer::Done => Ok(()),
+        QuorumAnswer::Refused(sentence) => Err(Refused(ErrorCode::InvalidRequest, sentence)),
+        _ => {
+            let sentence = "the change is begun, and waits until enough voters are running and have caught up";
+            Err(Refused(ErrorCode::RequestTimedOut, sentence.to_owned()))
+        }
     }
 }
 
 /// A request that names another cluster is not for this one.
-pub fn of_cluster_id(context: &RequestContext, wanted: Option<&str>) -> Option<Said> {
+pub fn check_cluster_id(context: &RequestContext, wanted: Option<&str>) -> Result<(), Refused> {
     let own = &context.broker.identity.cluster_id;
-    wanted.filter(|wanted| wanted != own).map(|wanted| {
-        let message = format!("this is cluster {own}, not {wanted}");
-        (ErrorCode::InconsistentClusterId, Some(message))
-    })
+    match wanted.filter(|wanted| wanted != own) {
+        Some(wanted) => Err(Refused(ErrorCode::InconsistentClusterId, format!("this is cluster {own}, not {wanted}"))),
+        None => Ok(()),
+    }
+}
+
+/// Code and message of an answer.
+pub fn said(changed: Result<(), Refused>) -> (i16, Option<Str<'static>>) {
+    changed.map_or_else(|Refused(code, sentence)| (code.code(), Some(sentence.into())), |()| (0, None))
 }

@@ -7,7 +7,7 @@
 //! clock is read here and goes inward as an argument.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::sync::atomic::AtomicI64;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
@@ -16,7 +16,7 @@ use arc_swap::ArcSwap;
 use logspine_cluster::metadata::{
     CLUSTER_METADATA_TOPIC_NAME, Input, MetadataImage, Outcome, Reply, Request,
 };
-use logspine_cluster::quorum::{Member, Message, NodeId};
+use logspine_cluster::quorum::{Member, Message, NodeId, StepError};
 use logspine_protocol::types::{BrokerId, Offset};
 use logspine_replica::metadata_log::{MetadataLog, MetadataLogError};
 use tokio::sync::{mpsc, oneshot, watch};
@@ -31,6 +31,7 @@ use super::publisher::Publisher;
 use super::quorum::{QuorumAnswer, QuorumRequest};
 use super::route::{Leadership, Route};
 use super::salvage::note_others;
+use super::voters;
 use super::witness::Witness;
 use crate::clock;
 use crate::lifecycle::Lifecycle;
@@ -120,6 +121,7 @@ pub fn spawn(spawn: Spawn) -> std::io::Result<(MetadataHandle, ControllerThread)
             commands: commands.clone(),
             leaders,
             peers: members.as_ref().map(Members::peers),
+            stale: Arc::default(),
         },
         broker_epoch: Arc::new(AtomicI64::new(-1)),
         producer_ids: Arc::new(ProducerIds::default()),
@@ -136,6 +138,7 @@ pub fn spawn(spawn: Spawn) -> std::io::Result<(MetadataHandle, ControllerThread)
         broker,
         leadership,
         witness: Witness::default(),
+        stale: Arc::clone(&handle.route.stale),
         leader_heard: None,
         gone: BTreeSet::new(),
         carried_index: 0,
@@ -167,6 +170,7 @@ struct Driver {
     /// Who leads, as everybody here sees it.
     leadership: watch::Sender<Leadership>,
     witness: Witness,
+    stale: Arc<OnceLock<String>>,
     /// The last leader that was another node, and when it spoke.
     leader_heard: Option<(BrokerId, i64)>,
     /// Nodes whose hosts say that nobody listens.
@@ -225,7 +229,7 @@ impl Driver {
                 members.send(&message);
             }
         });
-        advanced.inspect_err(|error| self.go_down(error)).ok()
+        advanced.inspect_err(|error| self.fail(error)).ok()
     }
 
     /// Acts on one command; replies that rest on nothing new are returned.
@@ -260,8 +264,10 @@ impl Driver {
                 if log.leader() == Some(message.from) {
                     self.leader_heard = Some((BrokerId(message.from), clock::steady_ms()));
                 }
-                if let Err(refusal) = log.step(message) {
-                    debug!("a message of the quorum is not taken: {refusal}");
+                match log.step(message) {
+                    Ok(()) => {}
+                    Err(proof @ StepError::Forgotten { .. }) => self.give_up_as_stale(&proof),
+                    Err(refusal) => debug!("a message of the quorum is not taken: {refusal}"),
                 }
             }
             Command::Tick => {
@@ -273,7 +279,7 @@ impl Driver {
             Command::Peer(node_id, event) => self.hear_of(node_id, event),
             Command::Quorum { request, answer } => {
                 // Nobody listens when the client's connection is gone.
-                let _ = answer.send(self.witness.answer(log, request));
+                let _ = answer.send(voters::answer(log, &mut self.witness, request));
             }
             Command::Propose { .. } | Command::Stop => {}
         }
@@ -354,17 +360,30 @@ impl Driver {
         }
     }
 
-    /// Whoever waits is told that nobody knows.
-    fn go_down(&mut self, error: &MetadataLogError) {
-        let Life::Up(log) = &self.log else { return };
-        let durable_end = log.raft().recovery_point();
-        error!("the metadata log takes no changes; topics are served as they are: {error}");
+    /// An older copy of the disk must not vote: it could elect a leader that lacks what it had acknowledged.
+    fn give_up_as_stale(&mut self, proof: &StepError) {
+        let sentence = format!(
+            "this data directory is stale ({proof}); start the broker on its newest one, or on an empty one that the \
+             other brokers fill"
+        );
+        self.go_down(sentence.as_str().into(), false);
+        let _ = self.stale.set(sentence);
+    }
+
+    fn fail(&mut self, error: &MetadataLogError) {
         if let Some(error) = disk_error(error) {
             self.partitions.disk().failed(error);
         }
-        let reason: Arc<str> = error.to_string().into();
+        self.go_down(error.to_string().into(), error.is_refused_write());
+    }
+
+    /// Whoever waits is told that nobody knows.
+    fn go_down(&mut self, reason: Arc<str>, may_reopen: bool) {
+        let Life::Up(log) = &self.log else { return };
+        let durable_end = log.raft().recovery_point();
+        error!("the metadata log takes no changes; topics are served as they are: {reason}");
         std::mem::take(&mut self.waiting).into_values().for_each(|answer| refuse(answer, &reason));
-        let (may_reopen, retry_at) = (error.is_refused_write(), Instant::now() + REOPEN_AFTER);
+        let retry_at = Instant::now() + REOPEN_AFTER;
         self.log = Life::Down { reason, durable_end, may_reopen, retry_at };
         // Among several voters another one will lead; on its own this one goes on refusing.
         let leader = self.members.is_none().then_some(self.broker);

@@ -16,7 +16,7 @@ use thiserror::Error;
 use tokio::sync::watch;
 
 use super::producer_ids::ProducerIds;
-use super::quorum::{NoLeader, QuorumAnswer, QuorumRequest};
+use super::quorum::{Description, NoLeader, QuorumAnswer, QuorumRequest};
 use super::route::{Decided, Route};
 
 /// Why a change was not made.
@@ -92,6 +92,14 @@ impl MetadataHandle {
     /// Asks the leader of the metadata quorum about the quorum itself, or for a change of it.
     pub async fn quorum(&self, request: QuorumRequest, deadline: Instant) -> Result<QuorumAnswer, NoLeader> {
         self.route.ask_quorum(request, deadline).await
+    }
+
+    /// How the metadata quorum stands, by its leader.
+    pub async fn describe_quorum(&self, deadline: Instant) -> Result<Description, NoLeader> {
+        match self.quorum(QuorumRequest::Describe, deadline).await? {
+            QuorumAnswer::Description(description) => Ok(description),
+            _ => Err(NoLeader),
+        }
     }
 
     /// This broker's id.

@@ -12,16 +12,22 @@ use std::time::{Duration, Instant};
 
 use futures::executor::block_on;
 use logspine_cluster::metadata::{Outcome, Request, RequestErrorCode};
+use logspine_cluster::quorum::Member;
 use tokio::task::JoinHandle;
 use tracing::{info, warn};
 
 use super::StartError;
 use super::handle::{MetadataHandle, ProposeError};
+use super::quorum::QuorumRequest;
 use super::registration::Registration;
 use crate::partition::{DiskState, Registry};
 
 /// So long a first attempt waits for a controller before it says that there is none.
 const PATIENCE: Duration = Duration::from_secs(3);
+/// After a refusal that time will mend.
+const REGISTER_AGAIN: Duration = Duration::from_millis(250);
+/// So long a stopping controller waits for its heir; without one the others elect when the process is gone.
+const RESIGNED_WITHIN: Duration = Duration::from_millis(500);
 /// So often a stopping broker asks whether it may go.
 const ASK_AGAIN: Duration = Duration::from_millis(20);
 
@@ -35,18 +41,19 @@ pub struct Heartbeat {
 /// Registers and starts the heartbeats. Blocks until a controller has answered.
 pub(super) fn register(
     registration: Registration,
+    me: &Member,
     metadata: MetadataHandle,
     partitions: Arc<Registry>,
     interval: Duration,
 ) -> Result<Heartbeat, StartError> {
     let has_others = metadata.route.peers.is_some();
     // Not the runtime's own way to wait: a broker on its own is started without one, and needs no timer.
-    block_on(join(&registration, &metadata))?;
+    block_on(join(&registration, me, &metadata))?;
     let task = has_others.then(|| tokio::spawn(beat(registration, metadata.clone(), partitions, interval)));
     Ok(Heartbeat { metadata, task })
 }
 
-async fn join(registration: &Registration, metadata: &MetadataHandle) -> Result<(), StartError> {
+async fn join(registration: &Registration, me: &Member, metadata: &MetadataHandle) -> Result<(), StartError> {
     loop {
         match announce(registration, metadata).await {
             Ok(()) => return Ok(()),
@@ -54,8 +61,13 @@ async fn join(registration: &Registration, metadata: &MetadataHandle) -> Result<
                 return Err(StartError::Register(refusal));
             }
             Err(error) if metadata.route.peers.is_none() => return Err(StartError::NoController(error)),
+            Err(ProposeError::TimedOut) => match metadata.route.refusal(me).await {
+                Some(sentence) => return Err(StartError::Stranger(sentence)),
+                None => warn!("no controller answers: this broker serves once a majority of the voters is running"),
+            },
             Err(error) => {
-                warn!("this broker is not registered yet, a majority of the voters may be away: {error}")
+                warn!("this broker is not registered yet: {error}");
+                tokio::time::sleep(REGISTER_AGAIN).await;
             }
         }
     }
@@ -149,7 +161,8 @@ async fn beat(
 }
 
 impl Heartbeat {
-    /// Asks the controller to move leaders away from this broker, and waits until it has, or until the deadline.
+    /// Asks the controller to move leaders away from this broker, and waits until it has, or until the deadline. If
+    /// this node is the active controller, it hands that over, too.
     pub async fn retire(&self, deadline: Instant) {
         let Some(task) = &self.task else { return };
         task.abort();
@@ -161,6 +174,10 @@ impl Heartbeat {
         match tokio::time::timeout_at(deadline.into(), asked).await {
             Ok(()) => info!("nothing is led here any more"),
             Err(_) => warn!("stopping although partitions are led here: nobody else could take them in time"),
+        }
+        let me = self.metadata.broker();
+        if self.metadata.active_controller() == Some(me) {
+            let _ = self.metadata.quorum(QuorumRequest::Resign(me.0), Instant::now() + RESIGNED_WITHIN).await;
         }
     }
 }

@@ -24,6 +24,7 @@ mod salvage;
 mod strays;
 #[cfg(test)]
 mod tests;
+mod voters;
 mod witness;
 
 use std::sync::Arc;
@@ -154,6 +155,7 @@ pub fn start(start: Start) -> Result<Started, StartError> {
     let registration = registration::Registration::new(&config, &identity, previous_broker_epoch)?;
     let heartbeat = heartbeat::register(
         registration,
+        &me,
         metadata.clone(),
         Arc::clone(&partitions),
         config.quorum.heartbeat_interval,

@@ -4,7 +4,7 @@
 //! link to it. While nobody leads, or the leader has just changed, the request waits and is tried again, until its
 //! deadline: a client notices nothing of a failover but time.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use logspine_cluster::metadata::{Outcome, Request, RequestErrorCode};
@@ -18,7 +18,7 @@ use tracing::debug;
 use super::conversation::Question;
 use super::driver::Command;
 use super::handle::ProposeError;
-use super::quorum::QuorumRequest;
+use super::quorum::{QuorumRequest, ask_peer};
 use crate::peers::{ANSWER_WITHIN, AskError, Peers};
 
 #[cfg(test)]
@@ -26,9 +26,6 @@ mod tests;
 
 /// Between two attempts if no other leader is announced meanwhile.
 const RETRY_AFTER: Duration = Duration::from_millis(50);
-
-/// So long one voter may think about a newcomer before the next one is asked.
-const JOIN_ANSWERED_WITHIN: Duration = Duration::from_secs(1);
 
 /// Who leads the metadata quorum, as far as this node knows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -51,6 +48,8 @@ pub struct Route {
     pub leaders: watch::Receiver<Leadership>,
     /// `None` in a quorum of one.
     pub peers: Option<Arc<Peers>>,
+    /// Set once a leader has proven that this node's disk lacks what the node had acknowledged.
+    pub stale: Arc<OnceLock<String>>,
 }
 
 impl Route {
@@ -88,10 +87,9 @@ impl Route {
         let Some(peers) = &self.peers else { return };
         let mut leaders = self.leaders.clone();
         let request = QuorumRequest::Admit { member: member.clone(), as_voter };
-        let question = serde_json::to_vec(&Question::Quorum(request)).expect("questions are always JSON");
         for voter in voters.iter().cycle() {
             // Whoever does not lead says no; whoever is away says nothing.
-            let _ = timeout(JOIN_ANSWERED_WITHIN, peers.ask(voter.node_id, question.clone())).await;
+            ask_peer(peers, voter.node_id, &request).await;
             if timeout(RETRY_AFTER, leaders.wait_for(|known| known.leader.is_some())).await.is_ok() {
                 return;
             }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use logspine_cluster::quorum::{Member, NodeId};
 use logspine_replica::metadata_log::MetadataLog;
 
-use super::quorum::{Description, QuorumAnswer, QuorumRequest, Standing};
+use super::quorum::{Description, Standing};
 use crate::clock;
 
 const NEVER: i64 = -1;
@@ -22,28 +22,7 @@ impl Witness {
         self.heard_ms.insert(node_id, now_ms);
     }
 
-    /// Answers for this node's log, if it leads.
-    pub fn answer(&mut self, log: &mut MetadataLog, request: QuorumRequest) -> QuorumAnswer {
-        if !log.is_leader() {
-            return QuorumAnswer::NotLeader;
-        }
-        let changed = match request {
-            QuorumRequest::Describe => return QuorumAnswer::Description(self.describe(log)),
-            QuorumRequest::Admit { member, as_voter } => log.admit(member, as_voter),
-            QuorumRequest::Remove { node_id, directory_id } => {
-                let known = log.members().get(node_id).map(|member| member.directory_id);
-                if known.is_none() || directory_id.is_some_and(|wanted| Some(wanted) != known) {
-                    return QuorumAnswer::Refused(format!(
-                        "node {node_id} is not a member with this directory id"
-                    ));
-                }
-                log.remove(node_id)
-            }
-        };
-        changed.map_or_else(|refusal| QuorumAnswer::Refused(refusal.to_string()), |()| QuorumAnswer::Done)
-    }
-
-    fn describe(&mut self, log: &MetadataLog) -> Description {
+    pub fn describe(&mut self, log: &MetadataLog) -> Description {
         let (quorum, now_ms) = (log.raft().quorum(), clock::wall_ms());
         let matched = BTreeMap::from_iter(quorum.matched_indexes());
         let own_id = log.leader();

@@ -233,6 +233,10 @@ impl Shard {
     }
 
     fn append(&self, now_ms: i64, records: &[GroupRecord]) -> Result<Offset, AppendRefused> {
+        // A timer may go off before the news that another broker has led meanwhile: what it decides rests on old offsets.
+        if !self.partition.view().has_led_since(self.leader_epoch) {
+            return Err(AppendRefused { refused: Refused::Everything, error: ErrorCode::NotCoordinator });
+        }
         let batch = group_log::batch(now_ms, records).map_err(|error| {
             tracing::warn!(partition = self.index, "a group record is refused: {error}");
             AppendRefused { refused: Refused::ThisAppend, error: ErrorCode::UnknownServerError }

@@ -86,6 +86,11 @@ impl Peers {
         }
     }
 
+    /// Those to whom links are kept.
+    pub fn nodes(&self) -> Vec<i32> {
+        self.links.lock().keys().copied().collect()
+    }
+
     /// Sends a message of the quorum, or drops it: the quorum repeats what matters.
     pub fn send(&self, node_id: i32, message: Vec<u8>) {
         if let Some(link) = self.links.lock().get(&node_id) {

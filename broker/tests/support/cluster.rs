@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use logspine_protocol::api_key::ApiKey;
 use logspine_protocol::messages::describe_quorum::{
-    DescribeQuorumRequest, DescribeQuorumResponse, PartitionData, TopicData,
+    DescribeQuorumRequest, DescribeQuorumResponse, PartitionData, PartitionDataResponse, TopicData,
 };
 use logspine_protocol::types::TopicId;
 
@@ -22,14 +22,18 @@ pub fn becomes(what: &str, mut is_so: impl FnMut() -> bool) {
     }
 }
 
-/// The metadata quorum's voters, and the directory ids by which it knows them.
-pub fn voters(client: &mut RawClient) -> Vec<(i32, TopicId)> {
+/// The metadata quorum as its leader describes it.
+pub fn quorum(client: &mut RawClient) -> PartitionDataResponse<'static> {
     let partitions = vec![PartitionData { partition_index: 0 }];
     let topics = vec![TopicData { topic_name: "__cluster_metadata".into(), partitions }];
-    let response: DescribeQuorumResponse<'_> =
+    let mut response: DescribeQuorumResponse<'_> =
         client.call(&DescribeQuorumRequest { topics }, ApiKey::DescribeQuorum, 2);
-    let voters = &response.topics[0].partitions[0].current_voters;
-    voters.iter().map(|voter| (voter.replica_id, voter.replica_directory_id)).collect()
+    response.topics.remove(0).partitions.remove(0)
+}
+
+/// Its voters, and the directory ids by which it knows them.
+pub fn voters(client: &mut RawClient) -> Vec<(i32, TopicId)> {
+    quorum(client).current_voters.iter().map(|voter| (voter.replica_id, voter.replica_directory_id)).collect()
 }
 
 /// Brokers by node id, from 0 on.

@@ -55,3 +55,19 @@ async fn a_commit_that_another_leader_cut_away_is_refused() {
 
     assert_eq!(asked.await.unwrap(), GroupResponse::Error(ErrorCode::NotCoordinator));
 }
+
+#[tokio::test(flavor = "current_thread")]
+async fn a_shard_of_an_earlier_reign_writes_nothing_in_a_later_one() {
+    let dir = tempfile::tempdir().unwrap();
+    let registry = registry(dir.path());
+    let partition = registry.open(0, spec(ME, LeaderEpoch(0))).unwrap();
+    let shard = Shard::new(0, Arc::clone(&partition), GroupConfig::default(), &Arc::default());
+    shard.step(Input::Loaded);
+    registry.tell(0, spec(OTHER, LeaderEpoch(1)));
+    registry.tell(0, spec(ME, LeaderEpoch(2)));
+
+    let answer = shard.request(commit("orders", TopicId::ZERO, 7)).await;
+
+    assert_eq!(answer, GroupResponse::Error(ErrorCode::NotCoordinator));
+    assert_eq!(partition.view().log_end_offset(), Offset(0));
+}
