@@ -9,6 +9,7 @@ use std::sync::Arc;
 use tokio::sync::Semaphore;
 
 use crate::api::fetch::sessions::FetchSessionCache;
+use crate::api::throttle::ClientThrottles;
 use crate::config::BrokerConfig;
 use crate::controller::MetadataHandle;
 use crate::coordinator::Coordinator;
@@ -31,6 +32,7 @@ pub struct Broker {
     pub fetch_sessions: FetchSessionCache,
     /// Of replicas that are being moved.
     pub throttles: Throttles,
+    pub client_throttles: ClientThrottles,
     /// The threads that wait for the disk.
     pub cold_reads: Arc<ColdReads>,
     /// Bounds how many batches are inflated or compressed at the same time.

@@ -19,6 +19,7 @@ use tracing::{info, warn};
 
 use crate::admin::{AdminError, AdminServer};
 use crate::api::fetch::sessions::FetchSessionCache;
+use crate::api::throttle::ClientThrottles;
 use crate::broker::Broker;
 use crate::clock::{self, NotAllowed};
 use crate::config::BrokerConfig;
@@ -258,6 +259,7 @@ fn assemble(
     let broker = Arc::new(Broker {
         fetch_sessions: FetchSessionCache::new(config.fetch_session_slots),
         throttles: Throttles::new(BrokerId(identity.node_id)),
+        client_throttles: ClientThrottles::default(),
         cold_reads,
         config,
         identity,

@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use logspine::api::SERVED;
 use logspine_protocol::api_key::ApiKey;
 use logspine_protocol::messages::add_raft_voter::AddRaftVoterRequest;
+use logspine_protocol::messages::alter_client_quotas::AlterClientQuotasRequest;
 use logspine_protocol::messages::alter_configs::{self, AlterConfigsRequest};
 use logspine_protocol::messages::alter_partition_reassignments::{
     AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
@@ -24,6 +25,7 @@ use logspine_protocol::messages::delete_records::{
     DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,
 };
 use logspine_protocol::messages::delete_topics::{DeleteTopicState, DeleteTopicsRequest};
+use logspine_protocol::messages::describe_client_quotas::DescribeClientQuotasRequest;
 use logspine_protocol::messages::describe_cluster::DescribeClusterRequest;
 use logspine_protocol::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use logspine_protocol::messages::describe_groups::DescribeGroupsRequest;
@@ -74,7 +76,7 @@ fn row<'a>(key: ApiKey, version: i16, request: &impl Message<'a>, code: &'static
 }
 
 fn rows() -> Vec<Row> {
-    [records(), topics(), configs(), groups(), replicas(), quorum()].into_iter().flatten().collect()
+    [records(), topics(), configs(), groups(), replicas(), quorum(), quotas()].into_iter().flatten().collect()
 }
 
 const UNKNOWN: &str = "UNKNOWN_TOPIC_OR_PARTITION";
@@ -221,7 +223,7 @@ fn quorum() -> Vec<Row> {
         row(
             ApiKey::AddRaftVoter,
             1,
-            &AddRaftVoterRequest { cluster_id: None, ..AddRaftVoterRequest::default() },
+            &AddRaftVoterRequest { cluster_id: None, voter_id: 9, ..AddRaftVoterRequest::default() },
             "INVALID_REQUEST",
         ),
         row(ApiKey::RemoveRaftVoter, 0, &remove, "INCONSISTENT_CLUSTER_ID"),
@@ -232,6 +234,15 @@ fn quorum() -> Vec<Row> {
             "BROKER_ID_NOT_REGISTERED",
         ),
         row(ApiKey::UpdateFeatures, 2, &update, "INVALID_REQUEST"),
+    ]
+}
+
+fn quotas() -> Vec<Row> {
+    let alter = AlterClientQuotasRequest { entries: vec![Default::default()], validate_only: false };
+    let describe = DescribeClientQuotasRequest { components: vec![Default::default()], strict: false };
+    vec![
+        row(ApiKey::AlterClientQuotas, 1, &alter, "INVALID_REQUEST"),
+        row(ApiKey::DescribeClientQuotas, 1, &describe, "UNSUPPORTED_VERSION"),
     ]
 }
 

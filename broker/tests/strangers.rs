@@ -129,5 +129,7 @@ fn without_a_majority_a_broker_says_so_and_serves_nobody() {
     alone.kill();
 
     cluster.start_all();
-    becomes("the next record follows the first", || append(&cluster).inspect(|at| assert!(*at > 0)).is_some());
+    becomes("the next record follows the first", || {
+        append(&cluster).inspect(|at| assert!(*at > 0)).is_some()
+    });
 }

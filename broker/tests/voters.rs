@@ -17,8 +17,13 @@ use support::cluster::{Cluster, becomes, quorum, voters};
 use support::raw::RawClient;
 
 fn add(client: &mut RawClient, (voter_id, voter_directory_id): (i32, TopicId)) -> ErrorCode {
-    let request =
-        AddRaftVoterRequest { cluster_id: None, voter_id, voter_directory_id, timeout_ms: 10_000, ..Default::default() };
+    let request = AddRaftVoterRequest {
+        cluster_id: None,
+        voter_id,
+        voter_directory_id,
+        timeout_ms: 10_000,
+        ..Default::default()
+    };
     let response: AddRaftVoterResponse<'_> = client.call(&request, ApiKey::AddRaftVoter, 1);
     ErrorCode::from_code(response.error_code).unwrap()
 }

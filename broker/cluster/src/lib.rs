@@ -2,6 +2,7 @@
 
 #![forbid(unsafe_code)]
 
+pub mod byte_rate;
 #[cfg(test)]
 mod conversation;
 pub mod group;
@@ -9,6 +10,5 @@ pub mod machine;
 pub mod metadata;
 pub mod partition;
 pub mod quorum;
-pub mod replication_quota;
 #[cfg(test)]
 mod scenario;

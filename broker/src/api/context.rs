@@ -5,7 +5,7 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU16, Ordering};
 use std::time::{Duration, Instant};
 
 use logspine_protocol::api_key::ApiKey;
@@ -27,13 +27,34 @@ pub struct ConnectionInfo {
     /// One bit for each codec that this client was seen to use rightly.
     trusted_codecs: AtomicU8,
     is_refusal_told: AtomicBool,
+    /// For so long nothing is to be read, once the answer that says so has left.
+    mute_ms: AtomicU16,
 }
 
 impl ConnectionInfo {
     pub fn new(listener: ListenerName, peer: SocketAddr, local: SocketAddr) -> ConnectionInfo {
         let produce_turn = tokio::sync::Mutex::const_new(());
         let (trusted_codecs, is_refusal_told) = (AtomicU8::new(0), AtomicBool::new(false));
-        ConnectionInfo { listener, peer, local, produce_turn, trusted_codecs, is_refusal_told }
+        ConnectionInfo {
+            listener,
+            peer,
+            local,
+            produce_turn,
+            trusted_codecs,
+            is_refusal_told,
+            mute_ms: AtomicU16::new(0),
+        }
+    }
+
+    /// The client is beyond a quota.
+    pub fn mute(&self, throttle_ms: u16) {
+        self.mute_ms.fetch_max(throttle_ms, Ordering::Relaxed);
+    }
+
+    /// For how long the connection is to be muted from now on, if at all.
+    pub fn take_mute(&self) -> Option<Duration> {
+        let mute_ms = self.mute_ms.swap(0, Ordering::Relaxed);
+        (mute_ms > 0).then(|| Duration::from_millis(mute_ms.into()))
     }
 
     /// Whether the log should tell of a refused request: once, however often a client tries.

@@ -16,12 +16,13 @@ pub mod sessions;
 use std::time::Instant;
 
 use futures::future::BoxFuture;
+use logspine_cluster::metadata::quotas::QuotaKey;
 use logspine_protocol::error::ErrorCode;
 use logspine_protocol::messages::fetch::{FetchRequest, FetchResponse, NodeEndpoint};
 use logspine_protocol::wire::{Message, Reader};
 
 use super::new_leaders::{self, NewLeaders, Node};
-use super::{Outcome, Refusal, RequestContext, encode_answer, encode_answer_in};
+use super::{Outcome, Refusal, RequestContext, encode_answer, encode_answer_in, throttle};
 use crate::partition::FetchWaiter;
 use follower::Follower;
 use plan::{Plan, TopicKey};
@@ -132,7 +133,11 @@ impl<'a> Fetch<'a> {
         reads.count(context, &plan.targets);
         let node_endpoints = name_new_leaders(context, &mut plan.targets);
         let sessions = &context.broker.fetch_sessions;
-        let (response, slices) = plan.answer(sessions, reads.is_read_committed(), node_endpoints);
+        let (mut response, slices) = plan.answer(sessions, reads.is_read_committed(), node_endpoints);
+        if !reads.is_follower() {
+            let bytes = slices.iter().map(|slice| u64::from(slice.len)).sum();
+            response.throttle_time_ms = throttle::charge(context, QuotaKey::ConsumerByteRate, bytes);
+        }
         encode_answer_in(context, &response, context.api_version, slices)
     }
 }

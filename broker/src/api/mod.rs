@@ -10,6 +10,7 @@ mod answer;
 mod context;
 
 pub mod add_raft_voter;
+pub mod alter_client_quotas;
 pub mod alter_configs;
 pub mod alter_partition_reassignments;
 pub mod api_versions;
@@ -19,6 +20,7 @@ pub mod create_topics;
 pub mod delete_groups;
 pub mod delete_records;
 pub mod delete_topics;
+pub mod describe_client_quotas;
 pub mod describe_cluster;
 pub mod describe_configs;
 pub mod describe_groups;
@@ -49,6 +51,7 @@ pub mod produce;
 pub mod quorum_errors;
 pub mod remove_raft_voter;
 pub mod sync_group;
+pub mod throttle;
 pub mod topology;
 pub mod unregister_broker;
 pub mod update_features;
@@ -110,7 +113,8 @@ macro_rules! apis {
                 name: "Fetch",
                 min_version: 4,
                 max_version: 18,
-                difference: "A read ends at the end of a segment; the next one goes on there.",
+                difference: "A read ends at the end of a segment; the next one goes on there. A throttled answer has its \
+                             records.",
             },
             $(ServedApi {
                 key: ApiKey::$key,
@@ -162,6 +166,9 @@ apis! {
         "A key that is not honoured yet is refused, with words: see configs.md.";
     IncrementalAlterConfigs, incremental_alter_configs, IncrementalAlterConfigsRequest, 0..=1,
         "As AlterConfigs.";
+    DescribeClientQuotas, describe_client_quotas, DescribeClientQuotasRequest, 0..=1;
+    AlterClientQuotas, alter_client_quotas, AlterClientQuotasRequest, 0..=1,
+        "`producer_byte_rate` and `consumer_byte_rate`, of users and client ids; other quotas are refused, with words.";
     DescribeCluster, describe_cluster, DescribeClusterRequest, 0..=2;
     DescribeTopicPartitions, describe_topic_partitions, DescribeTopicPartitionsRequest, 0..=0;
     AlterPartitionReassignments, alter_partition_reassignments, AlterPartitionReassignmentsRequest, 0..=1;

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use logspine_cluster::metadata::configs::TopicConfig;
+use logspine_cluster::metadata::quotas::QuotaKey;
 use logspine_protocol::api_key::ApiKey;
 use logspine_protocol::batch::{self, BatchView, RecordFault, Refused};
 use logspine_protocol::compression::Codec;
@@ -27,7 +28,7 @@ use tokio::sync::oneshot;
 use tracing::{debug, warn};
 
 use super::new_leaders::{self, NewLeaders, Node};
-use super::{Outcome, Refusal, RequestContext, duplicates, encode_answer, partition_errors};
+use super::{Outcome, Refusal, RequestContext, duplicates, encode_answer, partition_errors, throttle};
 use crate::partition::{Lookup, PartitionError, PartitionHandle, Produced};
 
 /// The client id under which Kafka's admin tools may write to internal topics.
@@ -102,7 +103,8 @@ pub async fn respond(context: &RequestContext, body: &[u8]) -> Result<Outcome, R
     drop(turn);
     wait_all(context, &mut responses, waiting, deadline).await;
     let node_endpoints = name_new_leaders(context, &mut responses);
-    let response = ProduceResponse { responses, node_endpoints, ..ProduceResponse::default() };
+    let throttle_time_ms = throttle::charge(context, QuotaKey::ProducerByteRate, body.len() as u64);
+    let response = ProduceResponse { responses, node_endpoints, throttle_time_ms };
     if acks != 0 {
         return encode_answer(context, &response);
     }

@@ -20,7 +20,8 @@ pub fn of_change(answer: QuorumAnswer) -> Result<(), Refused> {
         QuorumAnswer::Done => Ok(()),
         QuorumAnswer::Refused(sentence) => Err(Refused(ErrorCode::InvalidRequest, sentence)),
         _ => {
-            let sentence = "the change is begun, and waits until enough voters are running and have caught up";
+            let sentence =
+                "the change is begun, and waits until enough voters are running and have caught up";
             Err(Refused(ErrorCode::RequestTimedOut, sentence.to_owned()))
         }
     }
@@ -30,7 +31,9 @@ pub fn of_change(answer: QuorumAnswer) -> Result<(), Refused> {
 pub fn check_cluster_id(context: &RequestContext, wanted: Option<&str>) -> Result<(), Refused> {
     let own = &context.broker.identity.cluster_id;
     match wanted.filter(|wanted| wanted != own) {
-        Some(wanted) => Err(Refused(ErrorCode::InconsistentClusterId, format!("this is cluster {own}, not {wanted}"))),
+        Some(wanted) => {
+            Err(Refused(ErrorCode::InconsistentClusterId, format!("this is cluster {own}, not {wanted}")))
+        }
         None => Ok(()),
     }
 }

@@ -53,6 +53,11 @@ impl MetadataHandle {
         self.image.load_full()
     }
 
+    /// A glance at it, for what every request does: threads share no counter by it.
+    pub fn look<T>(&self, look: impl FnOnce(&MetadataImage) -> T) -> T {
+        look(&self.image.load())
+    }
+
     /// Asks for a change; resolves once it is committed and carried out on this broker.
     pub async fn propose(&self, request: Request) -> Result<Outcome, ProposeError> {
         self.send(request, None).await

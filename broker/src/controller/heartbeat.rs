@@ -63,7 +63,9 @@ async fn join(registration: &Registration, me: &Member, metadata: &MetadataHandl
             Err(error) if metadata.route.peers.is_none() => return Err(StartError::NoController(error)),
             Err(ProposeError::TimedOut) => match metadata.route.refusal(me).await {
                 Some(sentence) => return Err(StartError::Stranger(sentence)),
-                None => warn!("no controller answers: this broker serves once a majority of the voters is running"),
+                None => warn!(
+                    "no controller answers: this broker serves once a majority of the voters is running"
+                ),
             },
             Err(error) => {
                 warn!("this broker is not registered yet: {error}");

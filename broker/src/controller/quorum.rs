@@ -120,7 +120,8 @@ impl Route {
             return Some(sentence);
         }
         let request = QuorumRequest::Return(me.clone());
-        let answers = join_all(peers.nodes().into_iter().map(|node_id| ask_peer(peers, node_id, &request))).await;
+        let answers =
+            join_all(peers.nodes().into_iter().map(|node_id| ask_peer(peers, node_id, &request))).await;
         answers.into_iter().find_map(|answer| match answer {
             Some(QuorumAnswer::Refused(sentence)) => Some(sentence),
             _ => None,
@@ -136,7 +137,11 @@ impl Route {
 }
 
 /// `None` if it says nothing in time.
-pub(super) async fn ask_peer(peers: &Peers, node_id: NodeId, request: &QuorumRequest) -> Option<QuorumAnswer> {
+pub(super) async fn ask_peer(
+    peers: &Peers,
+    node_id: NodeId,
+    request: &QuorumRequest,
+) -> Option<QuorumAnswer> {
     let question = serde_json::to_vec(&Question::Quorum(request.clone())).expect("questions are always JSON");
     let answer = timeout(ANSWERED_WITHIN, peers.ask(node_id, question)).await.ok()?.ok()?;
     serde_json::from_slice(&answer).ok()

@@ -27,7 +27,8 @@ pub fn answer(log: &mut MetadataLog, witness: &mut Witness, request: QuorumReque
 
 fn admit(log: &mut MetadataLog, member: Member, as_voter: bool) -> QuorumAnswer {
     let members = log.members();
-    let is_so = members.get(member.node_id) == Some(&member) && (!as_voter || members.is_voter(member.node_id));
+    let is_so =
+        members.get(member.node_id) == Some(&member) && (!as_voter || members.is_voter(member.node_id));
     if is_so { QuorumAnswer::Done } else { begun(log.admit(member, as_voter)) }
 }
 

@@ -136,7 +136,7 @@ impl KafkaMetadata {
         let LeftOut { acls, quotas, scram_credentials, tokens, configs } = &self.left_out;
         let counted = [
             (acls.len(), "ACL", "every client may do everything here"),
-            (quotas.len(), "client quota", "clients are not throttled here"),
+            (quotas.len(), "client quota", "only bytes a second are limited here"),
             (scram_credentials.len(), "SCRAM credential", "clients do not log in here"),
             (tokens.len(), "delegation token", "clients do not log in here"),
         ];

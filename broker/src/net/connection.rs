@@ -161,11 +161,31 @@ impl Connection {
         // A frame that cannot be read ends the connection after the answers before it.
         let started = self.start_all_here().await;
         self.write_done().await?;
+        if let Some(pause) = self.info.take_mute() {
+            // Boxed, so that the many connections without a quota are no larger for it.
+            Box::pin(self.stay_mute(pause)).await?;
+        }
         if started? || !self.in_flight.has_room() {
             return self.wait().await;
         }
         // More frames are here than there was room for: go on, after others had their turn.
         tokio::task::yield_now().await;
+        Ok(())
+    }
+
+    /// Answers what was started, and reads nothing, until the pause is over or the broker stops.
+    async fn stay_mute(&mut self, pause: Duration) -> Result<(), End> {
+        let until = Instant::now() + pause;
+        while Instant::now() < until && !*self.stop.borrow() {
+            let in_flight = &mut self.in_flight;
+            tokio::select! {
+                () = poll_fn(|context| in_flight.poll_oldest(context)) => {}
+                () = sleep_until(until.into()) => {}
+                _ = self.stop.changed() => {}
+            }
+            self.write_done().await?;
+        }
+        self.last_request = Instant::now();
         Ok(())
     }
 

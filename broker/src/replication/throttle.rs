@@ -1,16 +1,16 @@
 //! The quotas of this broker for replicas that are being moved (KIP-73): what it sends as their leader, and what it fetches
 //! as their follower.
 //!
-//! The topic's settings say which replicas, the broker's how fast; the decision is `cluster::replication_quota`. A replica
+//! The topic's settings say which replicas, the broker's how fast; the decision is `cluster::byte_rate`. A replica
 //! in sync is copied at full speed, or it would hold back whoever waits for it; its bytes count all the same, so that
 //! the quota bounds what both kinds take together. Asked by `api/fetch` (leader) and `fetcher.rs` (follower).
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use logspine_cluster::byte_rate::{ByteRate, UNLIMITED};
 use logspine_cluster::metadata::MetadataImage;
 use logspine_cluster::metadata::configs::{ConfigMap, broker_number};
-use logspine_cluster::replication_quota::{ReplicationQuota, UNLIMITED};
 use logspine_protocol::types::{BrokerId, PartitionIndex};
 use parking_lot::Mutex;
 
@@ -31,12 +31,12 @@ pub struct Throttles {
 struct Throttle {
     /// Without a rate nothing is counted, and no lock is taken.
     is_limited: AtomicBool,
-    quota: Mutex<ReplicationQuota>,
+    quota: Mutex<ByteRate>,
 }
 
 impl Throttle {
     fn new() -> Throttle {
-        Throttle { is_limited: AtomicBool::new(false), quota: Mutex::new(ReplicationQuota::new(UNLIMITED)) }
+        Throttle { is_limited: AtomicBool::new(false), quota: Mutex::new(ByteRate::new(UNLIMITED)) }
     }
 
     fn is_limited(&self) -> bool {

@@ -76,7 +76,6 @@ const NOT_SERVED: &[(&[ApiKey], &str)] = &[
         ],
         "no authentication",
     ),
-    (&[ApiKey::DescribeClientQuotas, ApiKey::AlterClientQuotas], "no quotas yet"),
     (&[ApiKey::AlterReplicaLogDirs], "one data directory: a replica cannot move to another"),
     (
         &[ApiKey::ConsumerGroupHeartbeat, ApiKey::ConsumerGroupDescribe],

@@ -8,6 +8,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use logspine_protocol::records::metadata as schema;
+use logspine_protocol::records::metadata::client_quota_record::EntityData;
 use logspine_protocol::records::metadata::register_broker_record::{BrokerEndpoint, BrokerFeature};
 use logspine_protocol::types::{BrokerId, LeaderEpoch, PartitionIndex, TopicId};
 use logspine_protocol::wire::DecodeError;
@@ -15,6 +16,7 @@ use thiserror::Error;
 
 use super::features::Levels;
 use super::image::{Broker, ConfigResource, Endpoint, Partition, ResourceType};
+use super::quotas::{QuotaChange, QuotaEntity};
 use super::record::{BrokerRegistrationChange, LeaderChange, MetadataRecord, PartitionChange};
 
 const REGISTER_BROKER_VERSION: i16 = 3;
@@ -89,6 +91,7 @@ impl MetadataRecord {
                 };
                 (record.into(), FIRST_VERSION)
             }
+            MetadataRecord::ClientQuota(change) => (quota_record(change).into(), FIRST_VERSION),
             MetadataRecord::ProducerIds { broker_id, broker_epoch, next_producer_id } => {
                 let record = schema::ProducerIdsRecord {
                     broker_id: broker_id.0,
@@ -216,6 +219,9 @@ fn from_schema(record: schema::MetadataRecord<'_>) -> Result<MetadataRecord, Rec
             name: r.name.into_owned(),
             value: r.value.map(Cow::into_owned),
         },
+        Schema::ClientQuota(r) => {
+            MetadataRecord::ClientQuota(quota_change(&r).ok_or(RecordCodecError::Unsupported { name })?)
+        }
         Schema::ProducerIds(r) => MetadataRecord::ProducerIds {
             broker_id: BrokerId(r.broker_id),
             broker_epoch: r.broker_epoch,
@@ -223,6 +229,24 @@ fn from_schema(record: schema::MetadataRecord<'_>) -> Result<MetadataRecord, Rec
         },
         _ => return Err(RecordCodecError::Unsupported { name }),
     })
+}
+
+fn quota_record(change: &QuotaChange) -> schema::ClientQuotaRecord<'_> {
+    let parts = change.entity.parts();
+    schema::ClientQuotaRecord {
+        entity: parts
+            .map(|(kind, name)| EntityData { entity_type: kind.into(), entity_name: name.map(Into::into) })
+            .collect(),
+        key: change.key.name().into(),
+        value: change.bytes_per_s.unwrap_or(0) as f64,
+        remove: change.bytes_per_s.is_none(),
+    }
+}
+
+/// `None` for a quota that this version does not enforce.
+fn quota_change(record: &schema::ClientQuotaRecord<'_>) -> Option<QuotaChange> {
+    let parts = record.entity.iter().map(|part| (&*part.entity_type, part.entity_name.as_deref()));
+    QuotaChange::of(QuotaEntity::of(parts).ok()?, &record.key, (!record.remove).then_some(record.value)).ok()
 }
 
 fn resource_type(resource_type: i8) -> Result<ResourceType, RecordCodecError> {

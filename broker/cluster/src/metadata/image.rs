@@ -19,6 +19,7 @@ use rpds::RedBlackTreeMapSync as SharedMap;
 use serde::{Deserialize, Serialize};
 
 use super::configs::{CleanupPolicy, ConfigMap, Layers, TopicConfig};
+use super::quotas::ClientQuotas;
 use super::topic_name::{collision_key, is_internal};
 use index::Index;
 
@@ -66,6 +67,7 @@ pub struct MetadataImage {
     collisions: SharedMap<String, TopicId>,
     brokers: Arc<BTreeMap<BrokerId, Broker>>,
     configs: SharedMap<ConfigResource, ConfigMap>,
+    quotas: Arc<ClientQuotas>,
     features: Arc<BTreeMap<String, i16>>,
     next_producer_id: i64,
     last_broker_epoch: i64,
@@ -144,6 +146,10 @@ impl MetadataImage {
     /// Every resource that has settings.
     pub fn configured(&self) -> impl Iterator<Item = (&ConfigResource, &ConfigMap)> {
         self.configs.iter()
+    }
+
+    pub fn quotas(&self) -> &ClientQuotas {
+        &self.quotas
     }
 
     /// Finalized feature levels, by name.

@@ -16,7 +16,7 @@ use super::request::{Request, Settings};
 use super::sessions::Sessions;
 use super::{
     alter_configs, alter_partition, brokers, create_partitions, create_topics, elect_leaders, features,
-    producer_ids, reassignment, topic_rules,
+    producer_ids, quotas, reassignment, topic_rules,
 };
 use crate::machine::{Effect, Machine};
 
@@ -162,6 +162,7 @@ fn decide(image: &MetadataImage, settings: &Settings, request: Request) -> Resul
         Request::IncrementalAlterConfigs { resources, validate_only } => {
             alter_configs::change(image, settings, resources, validate_only)
         }
+        Request::AlterClientQuotas { changes } => quotas::alter(changes),
         Request::AllocateProducerIds { broker_id, broker_epoch } => {
             producer_ids::allocate(image, broker_id, broker_epoch)?
         }

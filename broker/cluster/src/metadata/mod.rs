@@ -1,4 +1,4 @@
-//! Cluster metadata: topics, partitions, brokers, settings and producer ids, as records in the metadata log.
+//! Cluster metadata: topics, partitions, brokers, settings, quotas and producer ids, as records in the metadata log.
 //!
 //! `MetadataMachine` looks at an image and a request and answers with records and an outcome; `MetadataImage::replay`
 //! applies a committed record. Nothing else changes an image, so a live image equals a replayed one. What happens to
@@ -24,6 +24,7 @@ mod machine;
 mod outcome;
 mod placement;
 mod producer_ids;
+pub mod quotas;
 mod reassignment;
 mod record;
 mod request;

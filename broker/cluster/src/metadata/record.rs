@@ -6,6 +6,7 @@
 use logspine_protocol::types::{BrokerId, PartitionIndex, TopicId};
 
 use super::image::{Broker, ConfigResource, Partition};
+use super::quotas::QuotaChange;
 
 /// What a `PartitionChange` says about the leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -110,6 +111,7 @@ pub enum MetadataRecord {
         name: String,
         value: Option<String>,
     },
+    ClientQuota(QuotaChange),
     /// The next block of producer ids starts here.
     ProducerIds {
         broker_id: BrokerId,

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::configs::ConfigMap;
 use super::features::Levels;
 use super::image::{ConfigResource, Endpoint};
+use super::quotas::QuotaChange;
 
 /// What decisions need beside the image: the controller's own configuration file.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -198,6 +199,9 @@ pub enum Request {
     AlterPartitionReassignments {
         partitions: Vec<Reassignment>,
         allow_replication_factor_change: bool,
+    },
+    AlterClientQuotas {
+        changes: Vec<QuotaChange>,
     },
     UpdateFeatures {
         updates: Vec<FeatureUpdate>,

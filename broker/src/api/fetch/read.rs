@@ -182,6 +182,10 @@ impl Reads {
         }
     }
 
+    pub fn is_follower(&self) -> bool {
+        self.isolation == Isolation::LogEnd
+    }
+
     pub fn is_read_committed(&self) -> bool {
         self.isolation == Isolation::LastStable
     }

@@ -50,7 +50,8 @@ async fn nobody_waits_for_a_leader_that_was_replaced() {
     let (commands, mut driver) = mpsc::channel(1);
     let leads = |id| Leadership { leader: Some(BrokerId(id)), term: id as u64 };
     let (leadership, leaders) = watch::channel(leads(2));
-    let route = Route { broker: BrokerId(1), commands, leaders, peers: Some(Arc::new(peers)), stale: Arc::default() };
+    let route =
+        Route { broker: BrokerId(1), commands, leaders, peers: Some(Arc::new(peers)), stale: Arc::default() };
     let request = tokio::spawn(async move { route.send(Request::Tick, None).await });
     was_asked.recv().await.unwrap();
     leadership.send_replace(leads(1));

@@ -182,6 +182,7 @@ fn records(metadata: &KafkaMetadata, plan: &Plan, directory_id: TopicId) -> (Bro
         }
         _ => true,
     }));
+    records.extend(metadata.image.quotas().records());
     // Ids that Kafka gave away are never given away again.
     if metadata.image.next_producer_id() > 0 {
         let (broker_id, broker_epoch) = (plan.node, broker.epoch);

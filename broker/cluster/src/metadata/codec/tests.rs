@@ -10,7 +10,13 @@ fn samples() -> Vec<MetadataRecord> {
         name: "retention.ms".into(),
         value: value.map(str::to_owned),
     };
+    let quota = |value| {
+        let entity = QuotaEntity::of([("user", None), ("client-id", Some("app"))]).unwrap();
+        MetadataRecord::ClientQuota(QuotaChange::of(entity, "consumer_byte_rate", value).unwrap())
+    };
     let mut samples = vec![
+        quota(Some(1024.0)),
+        quota(None),
         MetadataRecord::NoOp,
         MetadataRecord::FeatureLevel { name: "metadata.version".into(), level: 30 },
         MetadataRecord::Topic { name: "orders".into(), topic_id },

@@ -36,6 +36,7 @@ impl MetadataImage {
             MetadataRecord::Config { resource, name, value } => {
                 self.replay_config(resource, name, value.as_deref());
             }
+            MetadataRecord::ClientQuota(change) => Arc::make_mut(&mut self.quotas).replay(change),
             MetadataRecord::ProducerIds { broker_epoch, next_producer_id, .. } => {
                 self.last_broker_epoch = self.last_broker_epoch.max(*broker_epoch);
                 self.next_producer_id = *next_producer_id;
@@ -123,6 +124,7 @@ impl MetadataImage {
                 value: Some(value.clone()),
             }));
         }
+        records.extend(self.quotas.records());
         // Says the last epoch, too: the broker that had it may be unregistered.
         if self.next_producer_id > 0 || self.last_broker_epoch > 0 {
             let (broker_id, broker_epoch) = (BrokerId(-1), self.last_broker_epoch);

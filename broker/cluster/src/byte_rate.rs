@@ -1,4 +1,5 @@
-//! How fast replicas that are being moved are copied (KIP-73): what was copied, against what the rate has allowed since.
+//! A quota of bytes a second, of replicas that are being moved (KIP-73) or of a client (KIP-13): what was copied, against
+//! what the rate has allowed since.
 //!
 //! Pure: the clock comes in. A transfer may begin while no more was copied than the rate allows, a second's worth ahead;
 //! what it brought is noted when it is over. So one transfer may go beyond the rate, and the next waits until that is made
@@ -11,18 +12,18 @@ const AHEAD_MS: u64 = 1_000;
 /// The rate where there is none.
 pub const UNLIMITED: u64 = i64::MAX as u64;
 
-/// One direction of one broker: what it sends as a leader, or what it fetches as a follower.
+/// One direction of one broker or client.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ReplicationQuota {
+pub struct ByteRate {
     bytes_per_s: u64,
     /// Copied and not made up for, in thousandths of a byte: a rate is that many of them a millisecond.
     ahead: u64,
     as_of_ms: i64,
 }
 
-impl ReplicationQuota {
-    pub const fn new(bytes_per_s: u64) -> ReplicationQuota {
-        ReplicationQuota { bytes_per_s, ahead: 0, as_of_ms: 0 }
+impl ByteRate {
+    pub const fn new(bytes_per_s: u64) -> ByteRate {
+        ByteRate { bytes_per_s, ahead: 0, as_of_ms: 0 }
     }
 
     /// Another rate from now on. What was copied under the old one is made up for at the new one.
@@ -88,7 +89,7 @@ mod tests {
             (4_002, Copied(u64::MAX)),
             (4_003, Waits(0)),
         ];
-        let mut quota = ReplicationQuota::new(MIB);
+        let mut quota = ByteRate::new(MIB);
         for (at, (now_ms, step)) in steps.into_iter().enumerate() {
             match step {
                 Copied(bytes) => quota.copied(now_ms, bytes),
@@ -100,7 +101,7 @@ mod tests {
 
     #[test]
     fn the_rate_holds_over_any_time_however_small_the_steps() {
-        let (mut quota, mut copied) = (ReplicationQuota::new(700), 0);
+        let (mut quota, mut copied) = (ByteRate::new(700), 0);
         for now_ms in 0..60_000 {
             if quota.wait_ms(now_ms) == 0 {
                 quota.copied(now_ms, 10);
@@ -112,7 +113,7 @@ mod tests {
 
     #[test]
     fn a_rate_of_nothing_lets_nothing_follow_the_first_transfer() {
-        let mut quota = ReplicationQuota::new(0);
+        let mut quota = ByteRate::new(0);
         assert_eq!(quota.wait_ms(0), 0);
         quota.copied(0, 1);
         assert_eq!(quota.wait_ms(i64::MAX), u64::MAX);
@@ -120,7 +121,7 @@ mod tests {
 
     #[test]
     fn a_clock_that_goes_back_gives_nothing_and_takes_nothing() {
-        let mut quota = ReplicationQuota::new(MIB);
+        let mut quota = ByteRate::new(MIB);
         quota.copied(5_000, 2 * MIB);
         assert_eq!(quota.wait_ms(1_000), quota.wait_ms(5_000));
     }
