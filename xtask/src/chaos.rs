@@ -1,7 +1,8 @@
 //! `cargo xtask chaos`: clusters of three struck by every fault, as often as one likes, written down when they are done.
 //!
 //! The test that CI runs with a few faults, in batches that each begin with empty brokers; resumable as `cargo xtask crash`
-//! is, and in the same ledger. It prints what each fault cost, and draws it into `docs/reliability`. Called by people.
+//! is, and in the same ledger. It prints what each fault cost, and draws it into `docs/reliability`; what one cluster
+//! alone on the machine measured goes into `docs/benchmarks`. Called by people.
 
 mod chart;
 
@@ -9,11 +10,10 @@ use crate::bench::contender::Contender;
 use crate::bench::report::{self, failover};
 use crate::cache::{Cache, checkout};
 use crate::cargo_tools::CargoTool;
-use crate::console::Step;
 use crate::crash::campaign::{CHAOS, Campaign};
 use crate::crash::strikes::{Struck, percentile};
 use crate::process::Program;
-use crate::{debian, kafka, python, tools};
+use crate::{debian, image, kafka, python, tools};
 
 /// Whose cluster is struck.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -25,8 +25,11 @@ pub enum Peer {
 #[derive(clap::Args)]
 pub struct Args {
     /// How many faults; each must have bitten
-    #[arg(long, default_value_t = 36)]
+    #[arg(long, default_value_t = 60)]
     faults: u32,
+    /// How many clusters share them, side by side; times are published as benchmarks only with one
+    #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u32).range(1..))]
+    clusters: u32,
     /// Whose cluster
     #[arg(long, value_enum, default_value = "logspine")]
     peer: Peer,
@@ -55,6 +58,7 @@ pub fn run(args: &Args) -> anyhow::Result<()> {
         .env("CARGO_TARGET_DIR", cache.target())
         .env("CI", "true") // A campaign that cannot run is a failure, not a skip.
         .env("RUST_BACKTRACE", "0")
+        .env("LOGSPINE_CHAOS_CLUSTERS", args.clusters.to_string())
         .env("LOGSPINE_CHAOS_ONLY", args.only.join(","))
         .env(
             "LOGSPINE_CHAOS_OVERRIDES",
@@ -74,9 +78,11 @@ pub fn run(args: &Args) -> anyhow::Result<()> {
     };
     let narrowed = [&args.only[..], &args.overrides].concat();
     let name = if narrowed.is_empty() { name } else { format!("{name}: {}", narrowed.join(", ")) };
+    let name =
+        if args.clusters == 1 { name } else { format!("{name}, {} clusters side by side", args.clusters) };
     let state = Campaign::resume_named(&cache, &CHAOS, name.clone(), args.faults, args.seed)?.run(&test)?;
     println!("{}", table(&state.struck));
-    if args.overrides.is_empty() {
+    if args.overrides.is_empty() && args.clusters == 1 {
         let contender = match args.peer {
             Peer::Logspine => Contender::Logspine,
             Peer::Kafka => Contender::Kafka,
@@ -87,19 +93,22 @@ pub fn run(args: &Args) -> anyhow::Result<()> {
     if narrowed.is_empty() {
         let path = checkout().join(format!("docs/reliability/{picture}.svg"));
         std::fs::write(&path, chart::draw(&name, &state.struck))?;
+        let page = format!(
+            "# What each fault cost\n\n<!-- Written by cargo xtask chaos. -->\n\n\
+             The newest campaign of its kind in the [ledger](ledger.md): {name}, commit {}.\n\n![Times]({picture}.svg)\n\n{}",
+            state.commit,
+            table(&state.struck)
+        );
+        std::fs::write(path.with_extension("md"), page)?;
         println!("{}", path.display());
     }
     Ok(())
 }
 
-/// The broker, as a copy: a campaign outlives the next build.
+/// The broker that ships, as a copy: a campaign outlives the next build.
 fn build(cache: &Cache) -> anyhow::Result<std::path::PathBuf> {
-    let build = Step::start("Building the broker", "some minutes the first time");
-    let cargo = Program::cargo().folder(checkout()).env("CARGO_TARGET_DIR", cache.target());
-    cargo.args(["build", "--locked", "--package", "logspine"]).run(Some(&build))?;
-    build.finish("");
     let broker = cache.path("chaos/logspine")?;
-    std::fs::copy(cache.target().join("debug/logspine"), &broker)?;
+    std::fs::copy(image::broker_program(cache)?, &broker)?;
     Ok(broker)
 }
 
@@ -140,6 +149,7 @@ mod tests {
             silence_ms,
             acked_again_ms: 2,
             whole_again_ms: 3,
+            ..Struck::default()
         };
         let text = table(&[struck(false, 10), struck(true, 50), struck(false, 20)]);
         assert_eq!(text.lines().count(), 4);

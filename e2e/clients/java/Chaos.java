@@ -69,7 +69,7 @@ public class Chaos {
                 out.flush();
             }
             try {
-                Thread.sleep(20);
+                Thread.sleep(100);
             } catch (InterruptedException never) {
                 return;
             }

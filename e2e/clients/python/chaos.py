@@ -116,7 +116,7 @@ class Member(Reader):
 
 def flush_often():
     while True:
-        time.sleep(0.02)
+        time.sleep(0.1)
         with printing:
             sys.stdout.flush()
 

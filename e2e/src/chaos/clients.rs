@@ -14,8 +14,16 @@ use super::told::Told;
 use crate::foreign::{self, Tool};
 use crate::kafka;
 
-/// So often a record leaves every producer for every partition.
-const TICK_MS: u32 = 30;
+/// By the number that its values bear, from 1. The last one is franz-go with a second's patience: by it is measured how long
+/// nobody was served. All others have their default settings.
+pub const WRITERS: [&str; 4] = ["librdkafka", "java", "franz-go", "impatient"];
+
+/// The programs of the load, built before the thread leaves the machine's network.
+pub struct Load {
+    built: tempfile::TempDir,
+    /// So often a record leaves every producer for every partition.
+    tick_ms: u32,
+}
 
 pub const GO: Tool = Tool {
     name: "Go",
@@ -39,27 +47,53 @@ pub struct Clients {
     pub told: Told,
 }
 
+fn source(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("clients").join(name)
+}
+
+impl Load {
+    pub fn build(tick_ms: u32) -> anyhow::Result<Load> {
+        let built = tempfile::tempdir()?;
+        let mut go = Command::new("go");
+        go.args(["build", "-o"]).arg(built.path().join("franz-go")).current_dir(source("go/chaos"));
+        let mut javac = Command::new("javac");
+        javac.args(["-J-XX:TieredStopAtLevel=1", "-proc:none", "-d"]).arg(built.path());
+        javac.arg("-cp").arg(jars()?).arg(source("java/Chaos.java"));
+        for mut command in [go, javac] {
+            let output = command.output()?;
+            ensure!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
+        }
+        Ok(Load { built, tick_ms })
+    }
+
+    /// In the order of `WRITERS`.
+    fn commands(&self) -> anyhow::Result<[Command; 3]> {
+        let mut python = Command::new(foreign::python());
+        python.arg(source("python/chaos.py"));
+        let mut java = kafka::java()?;
+        java.arg("-cp").arg(std::env::join_paths([self.built.path(), &jars()?])?).arg("Chaos");
+        Ok([python, java, Command::new(self.built.path().join("franz-go"))])
+    }
+}
+
+fn jars() -> anyhow::Result<PathBuf> {
+    Ok(foreign::kafka_libs().context("LOGSPINE_KAFKA_LIBS names no jars")?.join("*"))
+}
+
 impl Clients {
     /// Starts all three; their output goes to `dir`.
-    pub fn start(bootstrap: &str, topic: &str, partitions: u32, dir: &Path) -> anyhow::Result<Clients> {
-        let programs = Path::new(env!("CARGO_MANIFEST_DIR")).join("clients");
-        let franz_go = dir.join("franz-go");
-        let build = Command::new("go")
-            .args(["build", "-o"])
-            .arg(&franz_go)
-            .arg(".")
-            .current_dir(programs.join("go/chaos"))
-            .output()?;
-        ensure!(build.status.success(), "go build: {}", String::from_utf8_lossy(&build.stderr));
-        let mut java = kafka::java()?;
-        java.arg(programs.join("java/Chaos.java"));
-        let mut python = Command::new(foreign::python());
-        python.arg(programs.join("python/chaos.py"));
-        let commands = [("franz-go", Command::new(&franz_go)), ("java", java), ("librdkafka", python)];
+    pub fn start(
+        load: &Load,
+        bootstrap: &str,
+        topic: &str,
+        partitions: u32,
+        dir: &Path,
+    ) -> anyhow::Result<Clients> {
+        let commands = WRITERS.into_iter().zip(load.commands()?);
         let start = |(writer, (name, mut command)): (u32, (&'static str, Command))| {
             command
                 .args([bootstrap, topic])
-                .args([partitions, writer, TICK_MS].map(|number| number.to_string()));
+                .args([partitions, writer, load.tick_ms].map(|number| number.to_string()));
             Client::start(name, command, dir)
         };
         let clients = (1..).zip(commands).map(start).collect::<anyhow::Result<_>>()?;
@@ -102,7 +136,7 @@ impl Clients {
                 );
             }
             ensure!(started.elapsed() < within, "after {within:?} still not: {what}");
-            std::thread::sleep(Duration::from_millis(10)); // Polls what the clients print.
+            std::thread::sleep(Duration::from_millis(25)); // Polls what the clients print.
         }
     }
 
@@ -111,8 +145,7 @@ impl Clients {
         for client in &mut self.clients {
             client.stdin.as_mut().context("it is stopped once")?.write_all(b"stop\n")?;
         }
-        let all = self.clients.len();
-        self.await_told("every record has an answer", within, |told| told.stopped == all)
+        self.await_told("every record has an answer", within, |told| told.stopped == WRITERS.len())
     }
 
     /// Ends everything.

@@ -101,11 +101,18 @@ impl Cluster {
         Ok(())
     }
 
-    /// Waits until every replica of every partition is in sync.
+    /// Waits until every broker votes, and every replica of every partition is in sync.
     pub fn await_whole(&mut self, within: Duration) -> anyhow::Result<View> {
         let started = Instant::now();
         loop {
             let lacking = match self.observer.view() {
+                Ok(view) if view.voters.len() < self.nodes.len() => {
+                    let added = view
+                        .observers
+                        .iter()
+                        .try_for_each(|(id, directory)| self.observer.add_voter(*id, *directory));
+                    format!("only {:?} vote: {added:?}", view.voters.keys())
+                }
                 Ok(view) if view.lacking().is_empty() => return Ok(view),
                 Ok(view) => view.lacking().join("\n"),
                 Err(error) => format!("{error:#}"),

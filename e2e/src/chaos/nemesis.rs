@@ -43,10 +43,14 @@ pub enum Nemesis {
     Restart,
     /// Every partition gets another leader, again and again.
     LeaderStorm,
+    /// A voter of the metadata quorum loses its vote; every other time it is killed on top of that.
+    Membership,
+    /// A broker is killed and comes back with an empty disk, as somebody new to the quorum.
+    LoseDisk,
 }
 
 /// All of them, by the name that the ledger gives them.
-pub const ALL: [(Nemesis, &str); 18] = [
+pub const ALL: [(Nemesis, &str); 20] = [
     (Nemesis::KillOne, "kill"),
     (Nemesis::KillLeader, "kill leader"),
     (Nemesis::KillController, "kill controller"),
@@ -65,11 +69,23 @@ pub const ALL: [(Nemesis, &str); 18] = [
     (Nemesis::PowerCutAll, "power cut of all"),
     (Nemesis::Restart, "restart"),
     (Nemesis::LeaderStorm, "leader storm"),
+    (Nemesis::Membership, "membership"),
+    (Nemesis::LoseDisk, "lose disk"),
 ];
 
 const HOUR_MS: i64 = 3_600_000;
 /// How often a flapping link changes, and leaders move in a storm.
 const TURNS: u32 = 8;
+
+/// A fault that is over and did not bite: it does not count, and is dealt again.
+#[derive(Debug)]
+pub struct Missed;
+
+impl std::fmt::Display for Missed {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("the fault did not bite")
+    }
+}
 
 /// A fault that goes on.
 pub struct Blow {
@@ -87,6 +103,10 @@ enum Proof {
         broker: usize,
         before: View,
     },
+    /// It has no vote.
+    Observer {
+        broker: usize,
+    },
     Packets,
     /// The leader of the clock's topic stamps records with another time than ours.
     Clock,
@@ -100,6 +120,11 @@ enum Proof {
 impl Nemesis {
     pub fn name(self) -> &'static str {
         ALL.iter().find(|(nemesis, _)| *nemesis == self).map_or("", |(_, name)| name)
+    }
+
+    /// Whether it can strike Apache Kafka as it is started here: with fixed voters, and a clock that no file moves.
+    pub fn strikes_kafka(self) -> bool {
+        !matches!(self, Nemesis::Clock | Nemesis::Membership | Nemesis::LoseDisk)
     }
 
     /// Whether nobody can be served until it is healed.
@@ -154,6 +179,11 @@ impl Nemesis {
                 Proof::Given(format!("broker {victim} stopped when it was asked to"))
             }
             Nemesis::LeaderStorm => storm(cluster, &before)?,
+            Nemesis::Membership => demote(cluster, random, victim, &before)?,
+            Nemesis::LoseDisk => {
+                cluster.node(victim).lose_disk()?;
+                Proof::Dropped { broker: victim, before }
+            }
         };
         let strikes_all = self.stops_all() || matches!(self, Nemesis::Loss | Nemesis::LeaderStorm);
         Ok(Blow { victim: (!strikes_all).then_some(victim), proof })
@@ -169,6 +199,10 @@ impl Blow {
                 let view = cluster.observer.view().ok();
                 let is_out = view.is_some_and(|view| view.has_dropped(*broker, before));
                 is_out.then(|| format!("broker {broker} was taken out of what it led or followed"))
+            }
+            Proof::Observer { broker } => {
+                let view = cluster.observer.view().ok().filter(|view| view.observers.contains_key(broker));
+                view.map(|view| format!("broker {broker} observes, {:?} vote", view.voters.keys()))
             }
             Proof::Packets => {
                 let dropped = cluster.network.dropped()?;
@@ -203,7 +237,7 @@ fn cut_power(cluster: &mut Cluster, random: &mut SplitMix, victims: &[usize]) ->
         let cut = if random.below(2) == 0 { Cut::Drop } else { Cut::Tear { seed: random.next_u64() } };
         lost += cluster.node(*victim).disk.cut(cut);
     }
-    ensure!(lost != Lost::default(), "the power took nothing with it");
+    ensure!(lost != Lost::default(), Missed);
     Ok(Proof::Given(format!(
         "{} bytes and {} names of brokers {victims:?} were not synced",
         lost.bytes, lost.names
@@ -219,8 +253,21 @@ fn flap(cluster: &Cluster, random: &mut SplitMix, victim: usize) -> anyhow::Resu
         dropped += cluster.network.heal()?;
         std::thread::sleep(Duration::from_millis(50 + random.below(450)));
     }
-    ensure!(dropped > 0, "no packet was dropped");
+    ensure!(dropped > 0, Missed);
     Ok(Proof::Given(format!("{dropped} packets were dropped in {TURNS} turns")))
+}
+
+fn demote(
+    cluster: &mut Cluster,
+    random: &mut SplitMix,
+    victim: usize,
+    before: &View,
+) -> anyhow::Result<Proof> {
+    cluster.observer.remove_voter(victim, before.voters[&victim])?;
+    if random.below(2) == 0 {
+        cluster.node(victim).kill()?;
+    }
+    Ok(Proof::Observer { broker: victim })
 }
 
 fn storm(cluster: &Cluster, before: &View) -> anyhow::Result<Proof> {
@@ -229,7 +276,7 @@ fn storm(cluster: &Cluster, before: &View) -> anyhow::Result<Proof> {
     }
     let epochs = |view: &View| view.partitions.values().map(|partition| partition.leader_epoch).sum::<i32>();
     let moved = epochs(&cluster.observer.view()?) - epochs(before);
-    ensure!(moved >= TURNS as i32, "leaders moved only {moved} times");
+    ensure!(moved >= TURNS as i32, Missed);
     Ok(Proof::Given(format!("leaders moved {moved} times")))
 }
 

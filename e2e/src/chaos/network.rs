@@ -5,6 +5,7 @@
 
 use std::path::Path;
 use std::process::Command;
+use std::sync::atomic::{AtomicU32, Ordering};
 
 use anyhow::{Context as _, ensure};
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
@@ -52,9 +53,13 @@ impl Place {
 impl Network {
     /// Makes it. From now on the calling thread, and what it starts, stands where the clients do.
     pub fn build(brokers: usize) -> anyhow::Result<Network> {
-        remove_leftovers()?;
+        static BUILT: AtomicU32 = AtomicU32::new(0);
+        let serial = BUILT.fetch_add(1, Ordering::Relaxed);
+        if serial == 0 {
+            remove_leftovers()?;
+        }
         let place = |number| Place {
-            namespace: format!("{PREFIX}{}-{number}", std::process::id()),
+            namespace: format!("{PREFIX}{}-{serial}-{number}", std::process::id()),
             address: format!("10.99.0.{}", 10 + number),
         };
         let network = Network { places: (0..=brokers).map(place).collect() };

@@ -77,6 +77,13 @@ impl Node {
         Ok(())
     }
 
+    /// SIGKILL, and nothing is left of its data, not even after a power cut.
+    pub fn lose_disk(&mut self) -> anyhow::Result<()> {
+        self.kill()?;
+        std::fs::remove_dir_all(self.log_dir())?;
+        Ok(std::fs::File::open(self.disk.path())?.sync_all()?)
+    }
+
     /// SIGTERM, and the end.
     pub fn stop(&mut self) -> anyhow::Result<()> {
         self.signal(Signal::TERM)?;

@@ -39,11 +39,6 @@ impl Peer {
         }
     }
 
-    /// Whether a file moves the broker's clock. What moves a Java process's makes it start in twenty seconds.
-    pub fn has_movable_clock(self) -> bool {
-        self == Peer::Logspine
-    }
-
     /// Prepares empty data directories. Ours prepare themselves.
     pub fn format(self, nodes: &[Node]) -> anyhow::Result<()> {
         let Some((first, others)) = nodes.split_first().filter(|_| self == Peer::Kafka) else {

@@ -8,18 +8,19 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, bail, ensure};
 use logspine_client::{Client, ConsumerConfig, OffsetSpec, StartAt, TopicPartition};
 use serde::Serialize;
 
-use super::clients::Clients;
+use super::clients::{Clients, Load, WRITERS};
 use super::cluster::{Cluster, TOPIC};
-use super::nemesis::Nemesis;
+use super::nemesis::{Blow, Missed, Nemesis};
 use super::node::Node;
 use super::now_ns;
 use super::peer::Peer;
 use super::told::Told;
 use crate::checker::commits::{self, Changed};
+use crate::checker::healing::Acks;
 use crate::checker::planted::prove_the_checker;
 use crate::checker::{History, LAST_READER, Outcome, Placed, check, replicas};
 use crate::random::SplitMix;
@@ -29,11 +30,13 @@ const GROUPS: [&str; 3] = ["franz-go-group", "java-group", "librdkafka-group"];
 /// Groups, and as many readers of everything.
 const READERS: usize = 2 * GROUPS.len();
 
+/// A fault that misses so often in a row is no fault.
+const MISSES_MAX: u32 = 20;
 /// How long a fault may take to bite, and may then go on.
 const BITES_WITHIN: Duration = Duration::from_secs(40);
 const GOES_ON_FOR: Duration = Duration::from_secs(25);
 /// Once it has bitten, and whoever is served again, it goes on for up to so long.
-const LASTS_MS: u64 = 3000;
+const LASTS_MS: u64 = 2000;
 /// How long clients at default settings may take to notice, at the worst: their requests time out after 30 s.
 const HEALS_WITHIN: Duration = Duration::from_secs(90);
 /// Longer than any client keeps a record that nobody acknowledges.
@@ -48,6 +51,10 @@ pub struct Struck {
     was_controller: bool,
     /// The longest time that a partition acknowledged nothing.
     silence_ms: u64,
+    /// The same as each producer saw it, its own time-outs included.
+    silence_ms_by_client: BTreeMap<&'static str, u64>,
+    /// Errors that reached an application meanwhile.
+    client_errors: u32,
     /// From healing until every partition had acknowledged again, and until every replica was in sync.
     acked_again_ms: u64,
     whole_again_ms: u64,
@@ -59,43 +66,56 @@ pub struct Story {
     cluster: Cluster,
     peer: Peer,
     random: SplitMix,
-    pub struck: Vec<Struck>,
+    strikes: usize,
 }
 
 impl Story {
     /// Forms a cluster and has it under load; files go to `dir`.
-    pub fn begin(peer: Peer, overrides: &str, random: SplitMix, dir: &Path) -> anyhow::Result<Story> {
+    pub fn begin(
+        peer: Peer,
+        overrides: &str,
+        load: &Load,
+        random: SplitMix,
+        dir: &Path,
+    ) -> anyhow::Result<Story> {
         let started = Instant::now();
         let cluster = Cluster::start(peer, BROKERS, overrides, dir)?;
-        let clients = Clients::start(&cluster.bootstrap, TOPIC, BROKERS as u32, dir)?;
-        let mut story = Story { clients, cluster, peer, random, struck: Vec::new() };
-        let everybody_reads = |told: &Told| told.positions.len() == READERS * BROKERS;
+        let clients = Clients::start(load, &cluster.bootstrap, TOPIC, BROKERS as u32, dir)?;
+        let mut story = Story { clients, cluster, peer, random, strikes: 0 };
+        let everybody_reads =
+            |told: &Told| told.positions.len() == READERS * BROKERS && told.all_write_since(0);
         story.clients.await_told("everybody reads", HEALS_WITHIN, everybody_reads)?;
         println!("{peer:?}: {BROKERS} brokers under load after {:.1} s", started.elapsed().as_secs_f32());
         Ok(story)
     }
 
-    /// Strikes, waits until it has bitten, heals, and waits until all is well.
+    /// Strikes until it has bitten, heals, and waits until all is well.
     pub fn strike(&mut self, nemesis: Nemesis) -> anyhow::Result<()> {
-        self.strike_once(nemesis)
-            .with_context(|| format!("fault {}: {}", self.struck.len() + 1, nemesis.name()))
+        self.strikes += 1;
+        for _ in 0..MISSES_MAX {
+            match self.strike_once(nemesis) {
+                Err(error) if error.is::<Missed>() => self.heal().map(drop)?,
+                struck => {
+                    let struck =
+                        struck.with_context(|| format!("fault {}: {}", self.strikes, nemesis.name()))?;
+                    println!("STRUCK {}", serde_json::to_string(&struck)?);
+                    return Ok(());
+                }
+            }
+        }
+        bail!("{} missed {MISSES_MAX} times", nemesis.name())
     }
 
-    fn strike_once(&mut self, nemesis: Nemesis) -> anyhow::Result<()> {
+    fn strike_once(&mut self, nemesis: Nemesis) -> anyhow::Result<Struck> {
         // Each broker leads its part, so that the same fault costs the same each time.
         self.cluster.observer.elect_preferred()?;
         let before = self.cluster.await_whole(HEALS_WITHIN)?;
-        let controller = before.controller;
-        let struck_ns = now_ns();
+        self.await_all_write(now_ns())?;
+        let errors = |told: &Told| told.errors.values().sum::<u32>();
+        let (controller, errors_before, struck_ns) =
+            (before.controller, errors(&self.clients.told), now_ns());
         let blow = nemesis.strike(&mut self.cluster, &mut self.random, before)?;
-        let bites = Instant::now();
-        let proof = loop {
-            if let Some(proof) = blow.proof(&mut self.cluster)? {
-                break proof;
-            }
-            ensure!(bites.elapsed() < BITES_WITHIN, "it did not bite in {BITES_WITHIN:?}");
-            std::thread::sleep(Duration::from_millis(50)); // Polls what is outside.
-        };
+        let proof = self.await_bite(&blow)?;
         let bitten_ns = now_ns();
         if !nemesis.stops_all() {
             // Served again without the victim, or not: some cuts leave no majority that sees each other.
@@ -103,26 +123,51 @@ impl Story {
             let _ = self.clients.await_told("served again", GOES_ON_FOR, is_served);
         }
         std::thread::sleep(Duration::from_millis(self.random.below(LASTS_MS))); // The fault itself.
+        let (healed_ns, whole_ns) = self.heal()?;
+        self.ask_for_commits()?;
+        let told = &self.clients.told;
+        let silence_ms = |acks: &Acks| acks.silence_ns(struck_ns, whole_ns) / 1_000_000;
+        Ok(Struck {
+            fault: nemesis.name(),
+            proof,
+            was_controller: blow.victim.is_none_or(|victim| victim == controller),
+            silence_ms: silence_ms(&told.acks),
+            silence_ms_by_client: WRITERS
+                .into_iter()
+                .zip(told.acks_by_writer.values().map(silence_ms))
+                .collect(),
+            client_errors: errors(told) - errors_before,
+            acked_again_ms: told.acks.all_again_ns(healed_ns).context("it was waited for")? / 1_000_000,
+            whole_again_ms: (whole_ns - healed_ns) / 1_000_000,
+        })
+    }
+
+    fn await_bite(&mut self, blow: &Blow) -> anyhow::Result<String> {
+        let struck = Instant::now();
+        loop {
+            if let Some(proof) = blow.proof(&mut self.cluster)? {
+                return Ok(proof);
+            }
+            ensure!(struck.elapsed() < BITES_WITHIN, "it did not bite in {BITES_WITHIN:?}");
+            std::thread::sleep(Duration::from_millis(100)); // Polls what is outside.
+        }
+    }
+
+    /// When the fault was taken back, and when every replica was in sync; returns once everybody writes again.
+    fn heal(&mut self) -> anyhow::Result<(u64, u64)> {
         self.cluster.heal()?;
         let healed_ns = now_ns();
         let acked_again = |told: &Told| told.acks.all_again_ns(healed_ns).is_some();
         self.clients.await_told("every partition acknowledges again", HEALS_WITHIN, acked_again)?;
         self.cluster.await_whole(HEALS_WITHIN)?;
-        let whole_again_ms = (now_ns() - healed_ns) / 1_000_000;
-        self.ask_for_commits()?;
-        let acks = &self.clients.told.acks;
-        let acked_again_ns = acks.all_again_ns(healed_ns).context("it was waited for")?;
-        let struck = Struck {
-            fault: nemesis.name(),
-            proof,
-            was_controller: blow.victim.is_none_or(|victim| victim == controller),
-            silence_ms: acks.silence_ns(struck_ns, healed_ns + acked_again_ns) / 1_000_000,
-            acked_again_ms: acked_again_ns / 1_000_000,
-            whole_again_ms,
-        };
-        println!("STRUCK {}", serde_json::to_string(&struck)?);
-        self.struck.push(struck);
-        Ok(())
+        let whole_ns = now_ns();
+        self.await_all_write(whole_ns)?;
+        Ok((healed_ns, whole_ns))
+    }
+
+    fn await_all_write(&mut self, since_ns: u64) -> anyhow::Result<()> {
+        self.clients
+            .await_told("every producer is served", HEALS_WITHIN, |told| told.all_write_since(since_ns))
     }
 
     /// What the groups have committed, as anybody may ask.
@@ -144,8 +189,8 @@ impl Story {
         Ok(())
     }
 
-    /// Ends the load and the cluster, and judges what everybody was told.
-    pub fn end(mut self) -> anyhow::Result<()> {
+    /// Ends the load and the cluster, and judges what everybody was told; how many acknowledged records that were.
+    pub fn end(mut self) -> anyhow::Result<usize> {
         self.clients.stop_producers(ANSWERS_WITHIN)?;
         self.cluster.await_whole(HEALS_WITHIN)?;
         let ends = self.cluster.observer.ask(ends)?;
@@ -204,7 +249,7 @@ fn compare_replicas(cluster: &mut Cluster) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn judge(told: &Told) -> anyhow::Result<()> {
+fn judge(told: &Told) -> anyhow::Result<usize> {
     let history: &History = &told.history;
     prove_the_checker(history).map_err(anyhow::Error::msg)?;
     let anomalies = check(history);
@@ -214,8 +259,7 @@ fn judge(told: &Told) -> anyhow::Result<()> {
     let shown: Vec<_> = changed.iter().take(5).collect();
     ensure!(changed.is_empty(), "{} committed offsets changed, the first: {shown:#?}", changed.len());
     let acked = history.iter().filter(|(_, op, sends, _)| op.outcome == Outcome::Done && !sends.is_empty());
-    println!("FIGURE acknowledged records checked: {}", acked.count());
     println!("{} commits and {} answers about them agree", told.commits.len(), told.answers.len());
     println!("errors that reached an application: {:?}", told.errors);
-    Ok(())
+    Ok(acked.count())
 }

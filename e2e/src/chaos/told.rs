@@ -14,6 +14,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use anyhow::{Context as _, bail};
 
+use super::clients::WRITERS;
 use crate::checker::commits::{self, Commit};
 use crate::checker::healing::Acks;
 use crate::checker::{History, NEVER, NOT_TOLD, Outcome, Placed, Value};
@@ -45,9 +46,10 @@ pub struct Told {
     pub commits: Vec<Commit>,
     pub answers: Vec<commits::Told>,
     pub acks: Acks,
+    pub acks_by_writer: BTreeMap<u32, Acks>,
     /// How often which error reached an application.
     pub errors: BTreeMap<String, u32>,
-    /// How many clients have ended their producer, and everything.
+    /// How many producers have ended, and how many clients.
     pub stopped: usize,
     pub ended: usize,
     /// The next offset of each reader, of a group the greatest that it committed.
@@ -58,6 +60,12 @@ pub struct Told {
 }
 
 impl Told {
+    /// Whether every producer has had a record acknowledged by every partition since.
+    pub fn all_write_since(&self, since_ns: u64) -> bool {
+        let writes = |acks: &&Acks| acks.all_again_ns(since_ns).is_some();
+        self.acks_by_writer.values().filter(writes).count() == WRITERS.len()
+    }
+
     /// Takes a line in.
     pub fn line(&mut self, line: &str) -> anyhow::Result<()> {
         let words: Vec<&str> = line.split(' ').collect();
@@ -75,7 +83,9 @@ impl Told {
                 let op = self.sent.remove(&parse(value)?).context("it was never sent")?;
                 let ns = ns.parse()?;
                 self.history.answer(op, Outcome::Done, ns, offset.parse()?);
-                self.acks.add(self.history.sent(op).partition, ns);
+                let sent = self.history.sent(op);
+                self.acks.add(sent.partition, ns);
+                self.acks_by_writer.entry(sent.value.writer).or_default().add(sent.partition, ns);
             }
             ["fail", value, error, ns] => {
                 let op = self.sent.remove(&parse(value)?).context("it was never sent")?;

@@ -9,13 +9,15 @@ use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use logspine_client::{Client, ClientConfig};
+use logspine_protocol::messages::add_raft_voter::{AddRaftVoterRequest, AddRaftVoterResponse};
 use logspine_protocol::messages::alter_partition_reassignments as reassign;
 use logspine_protocol::messages::describe_quorum::{
-    DescribeQuorumRequest, DescribeQuorumResponse, PartitionData, TopicData,
+    DescribeQuorumRequest, DescribeQuorumResponse, PartitionData, ReplicaState, TopicData,
 };
 use logspine_protocol::messages::elect_leaders::{ElectLeadersRequest, ElectLeadersResponse};
 use logspine_protocol::messages::metadata::{MetadataRequest, MetadataResponse};
-use logspine_protocol::types::BrokerId;
+use logspine_protocol::messages::remove_raft_voter::RemoveRaftVoterRequest;
+use logspine_protocol::types::{BrokerId, TopicId};
 
 const PATIENCE: Duration = Duration::from_secs(2);
 
@@ -35,6 +37,9 @@ pub struct Partition {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct View {
     pub controller: usize,
+    /// Members of the metadata quorum, with their directory ids.
+    pub voters: BTreeMap<usize, TopicId>,
+    pub observers: BTreeMap<usize, TopicId>,
     pub partitions: BTreeMap<Name, Partition>,
 }
 
@@ -138,6 +143,29 @@ impl Observer {
         self.elect_preferred()
     }
 
+    /// What became of it the view tells: the answer may be that to a second try.
+    pub fn remove_voter(&self, id: usize, voter_directory_id: TopicId) -> anyhow::Result<()> {
+        let request = RemoveRaftVoterRequest { cluster_id: None, voter_id: id as i32, voter_directory_id };
+        self.ask(|client| async move { Ok(client.call_any(&request).await.map(drop)?) })
+    }
+
+    pub fn add_voter(&self, id: usize, voter_directory_id: TopicId) -> anyhow::Result<()> {
+        let (voter_id, timeout_ms) = (id as i32, PATIENCE.as_millis() as i32 / 2);
+        let request = AddRaftVoterRequest {
+            cluster_id: None,
+            voter_id,
+            voter_directory_id,
+            timeout_ms,
+            ..Default::default()
+        };
+        self.ask(|client| async move {
+            let reply = client.call_any(&request).await?;
+            let answer = reply.decode::<AddRaftVoterResponse<'_>>()?;
+            ensure!(answer.error_code == 0, "{answer:?}");
+            Ok(())
+        })
+    }
+
     /// Has every partition led by the broker that its replicas begin with.
     pub fn elect_preferred(&self) -> anyhow::Result<()> {
         let timeout_ms = PATIENCE.as_millis() as i32;
@@ -157,9 +185,13 @@ async fn view(client: &Client, asked: BrokerId) -> anyhow::Result<View> {
     let reply = client.call(asked, &DescribeQuorumRequest { topics: vec![quorum] }).await?;
     let answer = reply.decode::<DescribeQuorumResponse<'_>>()?;
     let quorum = answer.topics.first().and_then(|topic| topic.partitions.first());
-    let controller = quorum.filter(|quorum| quorum.error_code == 0 && quorum.leader_id > 0);
-    let controller =
-        controller.with_context(|| format!("no controller: error {}", answer.error_code))?.leader_id;
+    let quorum = quorum.filter(|quorum| quorum.error_code == 0 && quorum.leader_id > 0);
+    let quorum = quorum.with_context(|| format!("no controller: error {}", answer.error_code))?;
+    let members = |members: &[ReplicaState]| {
+        members.iter().map(|member| (member.replica_id as usize, member.replica_directory_id)).collect()
+    };
+    let (controller, voters, observers) =
+        (quorum.leader_id, members(&quorum.current_voters), members(&quorum.observers));
     let request = MetadataRequest { topics: None, ..MetadataRequest::default() };
     let reply = client.call(BrokerId(controller), &request).await?;
     let answer = reply.decode::<MetadataResponse<'_>>()?;
@@ -177,5 +209,5 @@ async fn view(client: &Client, asked: BrokerId) -> anyhow::Result<View> {
             partitions.insert((name.to_owned(), partition.partition_index), described);
         }
     }
-    Ok(View { controller: controller as usize, partitions })
+    Ok(View { controller: controller as usize, voters, observers, partitions })
 }

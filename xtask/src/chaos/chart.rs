@@ -47,7 +47,7 @@ pub fn draw(title: &str, struck: &[Struck]) -> String {
         svg.text(LEFT - 12.0, y + height / 2.0 + 2.0, 13.0, Anchor::End, INK, kind);
         for (lane, (time, colour, _)) in TIMES.iter().enumerate() {
             for one in struck.iter().filter(|one| one.fault == *kind) {
-                svg.dot(scale.at(seconds(time(one))), y + LANE * (lane as f64 + 0.5), 4.0, colour);
+                svg.dot(scale.at(seconds(time(one))), y + LANE * (lane as f64 + 0.5), 2.5, colour);
             }
         }
     }
@@ -66,6 +66,7 @@ mod tests {
             silence_ms: 9_000,
             acked_again_ms: 0,
             whole_again_ms: 700,
+            ..Struck::default()
         };
         let svg = draw("chaos", &[struck("kill"), struck("kill"), struck("pause")]);
         assert_eq!(svg.matches("<circle").count(), 9);

@@ -44,7 +44,7 @@ pub const CHAOS: Kind = Kind {
     test: "chaos_faults",
     filter: "",
     variable: "LOGSPINE_FAULTS",
-    batch: 36,
+    batch: 200,
     is_seeded: false,
     figure: "acknowledged records checked",
     faults: &[],
@@ -192,7 +192,8 @@ impl<'a> Campaign<'a> {
     /// Runs to its end; what is known then.
     pub fn run(mut self, test: &Program) -> anyhow::Result<State> {
         let wanted = self.state.wanted;
-        let step = Step::start(&format!("{wanted} x {}", self.name), "one to two seconds each");
+        let step =
+            Step::start(&format!("{wanted} x {}", self.name), "the same command goes on if it is ended");
         while self.state.done < wanted {
             step.progress(&format!("{} of {wanted}", self.state.done));
             let batch = self.kind.batch.min(wanted - self.state.done);

@@ -1,16 +1,22 @@
 //! What each fault of a cluster cost, as the chaos tests print it: one line `STRUCK {...}` a fault.
 
+use std::collections::BTreeMap;
+
 use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
 
 /// One fault that bit.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Struck {
     pub fault: String,
     /// Whether the active controller was struck.
     pub was_controller: bool,
     /// The longest time that a partition acknowledged nothing.
     pub silence_ms: u64,
+    /// The same as each producer saw it, its own time-outs included.
+    pub silence_ms_by_client: BTreeMap<String, u64>,
+    /// Errors that reached an application meanwhile.
+    pub client_errors: u32,
     /// From healing until every partition had acknowledged again, and until every replica was in sync.
     pub acked_again_ms: u64,
     pub whole_again_ms: u64,
@@ -49,7 +55,7 @@ mod tests {
 
     #[test]
     fn faults_are_read_wherever_they_are_printed() {
-        let line = r#"STRUCK {"fault":"kill","proof":"gone","was_controller":true,"silence_ms":9,"acked_again_ms":8,"whole_again_ms":7}"#;
+        let line = r#"STRUCK {"fault":"kill","proof":"gone","was_controller":true,"silence_ms":9,"silence_ms_by_client":{},"client_errors":0,"acked_again_ms":8,"whole_again_ms":7}"#;
         let struck = read(&format!("x\n    {line}\n{line}\ny")).unwrap();
         assert_eq!((struck.len(), struck[0].fault.as_str(), struck[0].silence_ms), (2, "kill", 9));
         assert!(read("STRUCK {}").is_err());

@@ -11,7 +11,7 @@ use crate::cache::Cache;
 use crate::cargo_tools::CargoTool;
 use crate::test::report::Ending;
 use crate::tools;
-use crate::{debian, kafka, kube, python};
+use crate::{debian, image, kafka, kube, python};
 
 /// One thing that a stage needs.
 pub enum Need {
@@ -27,6 +27,8 @@ pub enum Need {
     ChartTools,
     /// The path of the broker's program, named by `LOGSPINE_BIN`; one of the stage's commands builds it.
     BrokerPath,
+    /// The broker that ships, named by `LOGSPINE_BIN`.
+    ShippedBroker,
     /// Linux, and the right to make network namespaces and mounts.
     LinuxRoot,
 }
@@ -85,6 +87,11 @@ fn meet_one(need: &Need, cache: &Cache, environment: &mut BTreeMap<String, Strin
         }
         Need::BrokerPath => {
             let program = cache.target().join("debug/logspine");
+            environment.insert("LOGSPINE_BIN".into(), program.display().to_string());
+            Ok(())
+        }
+        Need::ShippedBroker => {
+            let program = image::broker_program(cache).map_err(Refusal::Failed)?;
             environment.insert("LOGSPINE_BIN".into(), program.display().to_string());
             Ok(())
         }

@@ -153,21 +153,6 @@ pub const STAGES: &[Stage] = &[
         ],
     },
     Stage {
-        name: "chaos",
-        promise: "a cluster of three loses, doubles and reorders nothing, whatever strikes it",
-        commands: &["cargo nextest run --locked -p logspine-e2e -E binary(/^chaos_/)"],
-        needs: &[
-            Need::LinuxRoot,
-            Need::Cargo(CargoTool::Nextest),
-            Need::KafkaLibs,
-            Need::PythonClients,
-            Need::Debian("The chaos tests", chaos::PACKAGES),
-            Need::BrokerPath,
-        ],
-        budget: Budget { warm_s: 90, cold_s: 150 },
-        shares: &[Share { variable: "LOGSPINE_FAULTS", ci: "3", full: "1000" }],
-    },
-    Stage {
         name: "fuzz",
         promise: "no bytes make the codec panic or grow",
         commands: &["cargo xtask fuzz"],
@@ -190,6 +175,21 @@ pub const STAGES: &[Stage] = &[
         needs: &[],
         budget: Budget { warm_s: 270, cold_s: 700 },
         shares: &[],
+    },
+    Stage {
+        name: "chaos",
+        promise: "a cluster of three loses, doubles and reorders nothing, whatever strikes it",
+        commands: &["cargo nextest run --locked -p logspine-e2e -E binary(/^chaos_/)"],
+        needs: &[
+            Need::LinuxRoot,
+            Need::Cargo(CargoTool::Nextest),
+            Need::KafkaLibs,
+            Need::PythonClients,
+            Need::Debian("The chaos tests", chaos::PACKAGES),
+            Need::ShippedBroker,
+        ],
+        budget: Budget { warm_s: 180, cold_s: 180 },
+        shares: &[Share { variable: "LOGSPINE_FAULTS", ci: "60", full: "1000" }],
     },
     Stage {
         name: "kube",

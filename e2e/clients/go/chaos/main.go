@@ -1,6 +1,6 @@
 // Load of the chaos tests by franz-go at its default settings: a producer, a reader of everything, a group of two.
-// Only the producer is less patient, because by it is measured how long nobody was served: what it waits for shall be the
-// cluster, not a connection that it still believes in.
+// A second producer, the writer with the next number, is less patient, because by it is measured how long nobody was served:
+// what it waits for shall be the cluster, not a connection that it still believes in.
 //
 // Each tick one record leaves for every partition. What was asked and answered is printed as `e2e/src/chaos/told.rs`
 // reads it, with the time of the machine's monotonic clock. The line "stop" on standard input ends the producer once
@@ -26,15 +26,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// How long the producer waits for a broker.
+// How long the impatient producer waits for a broker.
 const patience = time.Second
 
 var (
-	bootstrap, topic, writer string
-	partitions               int32
-	tick                     time.Duration
-	out                      = bufio.NewWriter(os.Stdout)
-	printing                 sync.Mutex
+	bootstrap, topic string
+	partitions       int32
+	tick             time.Duration
+	out              = bufio.NewWriter(os.Stdout)
+	printing         sync.Mutex
 )
 
 // The clock that other processes have, too; Go's own monotonic time counts from the start of the process.
@@ -75,16 +75,17 @@ func name(err error) string {
 	return strings.ReplaceAll(words, " ", "_")
 }
 
-func produce(stop <-chan struct{}) {
-	producer := client(
-		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProduceRequestTimeout(patience/2),
-		kgo.RequestTimeoutOverhead(patience/2), kgo.DialTimeout(patience/8), kgo.MetadataMinAge(patience/8),
-		kgo.RetryBackoffFn(func(int) time.Duration { return patience / 8 }),
-	)
+var impatient = []kgo.Opt{
+	kgo.ProduceRequestTimeout(patience / 2), kgo.RequestTimeoutOverhead(patience / 2), kgo.DialTimeout(patience / 8),
+	kgo.MetadataMinAge(patience / 8), kgo.RetryBackoffFn(func(int) time.Duration { return patience / 8 }),
+}
+
+func produce(stop <-chan struct{}, writer int, settings ...kgo.Opt) {
+	producer := client(append(settings, kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
 	defer producer.Close()
 	for number := 0; ; {
 		for partition := range partitions {
-			value := fmt.Sprintf("w%s-%d", writer, number)
+			value := fmt.Sprintf("w%d-%d", writer, number)
 			number++
 			tell("send", value, partition, now())
 			record := &kgo.Record{Topic: topic, Partition: partition, Value: []byte(value)}
@@ -198,19 +199,21 @@ func commit(reader string, from *kgo.Client, positions map[int32]kgo.EpochOffset
 }
 
 func main() {
-	bootstrap, topic, writer = os.Args[1], os.Args[2], os.Args[4]
+	bootstrap, topic = os.Args[1], os.Args[2]
+	writer, _ := strconv.Atoi(os.Args[4])
 	count, _ := strconv.Atoi(os.Args[3])
 	milliseconds, _ := strconv.Atoi(os.Args[5])
 	partitions, tick = int32(count), time.Duration(milliseconds)*time.Millisecond
 	ctx, end := context.WithCancel(context.Background())
 	stop := make(chan struct{})
 	var running sync.WaitGroup
-	running.Go(func() { produce(stop) })
+	running.Go(func() { produce(stop, writer) })
+	running.Go(func() { produce(stop, writer+1, impatient...) })
 	running.Go(func() { readAll(ctx) })
 	running.Go(func() { member(ctx, "franz-go-group/1") })
 	running.Go(func() { member(ctx, "franz-go-group/2") })
 	go func() {
-		for range time.Tick(20 * time.Millisecond) {
+		for range time.Tick(100 * time.Millisecond) {
 			flush()
 		}
 	}()

@@ -15,6 +15,8 @@ use crate::kafka;
 /// Every fault that counts, by whom it struck.
 pub type Faults = BTreeMap<Contender, Vec<Struck>>;
 
+const CLIENTS: [&str; 3] = ["java", "librdkafka", "franz-go"];
+
 fn path() -> PathBuf {
     checkout().join("docs/benchmarks/results/failover.json")
 }
@@ -53,27 +55,35 @@ pub fn section(faults: &Faults) -> String {
     }
     let mut text = format!(
         "## Faults of a cluster\n\n\
-         Three brokers, three replicas, `min.insync.replicas=2`, acks=all, stock clients, one of which gives a broker \
-         up after a second: for how long some partition acknowledged nothing, median and 99th percentile. \
-         `cargo xtask chaos`, and the same with `--peer kafka`.\n\n\
-         | fault | Logspine | times | Kafka {} | times |\n| --- | ---: | ---: | ---: | ---: |\n",
-        kafka::VERSION
+         Three brokers, three replicas, `min.insync.replicas=2`, acks=all, on a file system in memory. Seconds in which some \
+         partition acknowledged nothing, median and 99th percentile: to anybody (one producer gives a broker up after a \
+         second), and to each stock producer at its default settings, whose own pauses count. Errors are those that reached an \
+         application. `cargo xtask chaos --clusters 1 --only FAULT`, and the same with `--peer kafka`; all other faults: \
+         [reliability](../reliability/chaos.md).\n\n\
+         | fault | | times | anybody | {} | errors |\n| --- | --- | ---: | ---: | ---: | ---: | ---: | ---: |\n",
+        CLIENTS.join(" | ")
     );
     for kind in kinds {
-        let (ours, kafkas) = (silence(ours, kind), silence(kafkas, kind));
-        let _ = writeln!(text, "| {kind} | {ours} | {kafkas} |");
+        for (name, struck) in [("Logspine", ours), (&format!("Kafka {}", kafka::VERSION), kafkas)] {
+            let of_kind: Vec<_> = struck.iter().filter(|one| one.fault == kind).collect();
+            let _ = writeln!(text, "| {kind} | {name} | {} |", cells(&of_kind));
+        }
     }
     text + "\n"
 }
 
-/// Two cells of the table: seconds of silence, and how often this was measured.
-fn silence(struck: &[Struck], kind: &str) -> String {
-    let of_kind = || struck.iter().filter(|one| one.fault == kind).map(|one| one.silence_ms);
-    let seconds = |share| percentile(of_kind(), share).map(|ms| ms as f64 / 1000.0);
-    match seconds(0.5).zip(seconds(0.99)) {
-        Some((median, most)) => format!("{median:.2} s, {most:.2} s | {}", of_kind().count()),
-        None => "- | 0".to_owned(),
-    }
+/// How often, seconds of silence, errors.
+fn cells(struck: &[&Struck]) -> String {
+    let anybody = seconds(struck.iter().map(|one| one.silence_ms));
+    let of =
+        |client| seconds(struck.iter().filter_map(move |one| one.silence_ms_by_client.get(client).copied()));
+    let errors: u32 = struck.iter().map(|one| one.client_errors).sum();
+    format!("{} | {anybody} | {} | {errors}", struck.len(), CLIENTS.map(of).join(" | "))
+}
+
+fn seconds(silences_ms: impl Iterator<Item = u64> + Clone) -> String {
+    let at = |share| percentile(silences_ms.clone(), share).map(|ms| ms as f64 / 1000.0);
+    at(0.5).zip(at(0.99)).map_or("-".to_owned(), |(median, most)| format!("{median:.2}, {most:.2}"))
 }
 
 #[cfg(test)]
@@ -82,7 +92,12 @@ mod tests {
 
     fn struck(fault: &str, silence_ms: u64) -> Struck {
         let fault = fault.to_owned();
-        Struck { fault, was_controller: false, silence_ms, acked_again_ms: 0, whole_again_ms: 0 }
+        Struck {
+            fault,
+            silence_ms,
+            silence_ms_by_client: [("java".to_owned(), 2 * silence_ms)].into(),
+            ..Struck::default()
+        }
     }
 
     #[test]
@@ -95,7 +110,8 @@ mod tests {
     #[test]
     fn a_kind_that_one_of_them_was_spared_is_shown_as_such() {
         let faults = Faults::from([(Contender::Logspine, vec![struck("kill", 1200), struck("kill", 800)])]);
-        assert!(section(&faults).ends_with("| kill | 0.80 s, 1.20 s | 2 | - | 0 |\n\n"));
+        assert!(section(&faults).contains("| kill | Logspine | 2 | 0.80, 1.20 | 1.60, 2.40 | - | - | 0 |\n"));
+        assert!(section(&faults).ends_with(" | 0 | - | - | - | - | 0 |\n\n"));
         assert_eq!(section(&Faults::new()), "");
     }
 }
