@@ -28,7 +28,7 @@ pub struct Args {
     #[arg(long)]
     cuts: Option<u32>,
     /// How many seeds of each world on the simulated disk (a log, cut after every operation; a partition, group
-    /// offsets, metadata; three replicas of a partition; a quorum of controllers); runs in release
+    /// offsets, metadata; three replicas of a partition; a quorum of controllers; a whole cluster); runs in release
     #[arg(long)]
     seeds: Option<u32>,
     /// Only these worlds

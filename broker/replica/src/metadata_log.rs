@@ -19,7 +19,6 @@ use logspine_protocol::types::Offset;
 use logspine_storage::{AppendError, StorageError};
 use tracing::warn;
 
-#[cfg(feature = "planted")]
 use crate::planted::Planted;
 use crate::raft_log::{OpenRaftLog, RaftLog, RaftLogError};
 use crate::state_log::{Refused, StateLog};
@@ -68,13 +67,15 @@ pub struct MetadataLog {
     settings: Settings,
     /// The term in which this node leads, and in which all that waits was proposed.
     reign: Option<u64>,
+    planted: Planted,
 }
 
 impl MetadataLog {
     /// Opens the log. Until the first `advance` the image is that of the newest snapshot.
     pub fn open(open: OpenRaftLog, settings: Settings) -> Result<MetadataLog, MetadataLogError> {
         let state = StateLog::new(MetadataMachine::new(settings.clone()));
-        MetadataLog { raft: RaftLog::open(open)?, state, settings, reign: None }.restored()
+        MetadataLog { raft: RaftLog::open(open)?, state, settings, reign: None, planted: Planted::default() }
+            .restored()
     }
 
     /// The same with a bug for the checkers to find. Absent from release builds.
@@ -88,7 +89,7 @@ impl MetadataLog {
         state.plant(planted);
         let mut raft = RaftLog::open_planted(open, planted)?;
         raft.plant(planted);
-        MetadataLog { raft, state, settings, reign: None }.restored()
+        MetadataLog { raft, state, settings, reign: None, planted }.restored()
     }
 
     /// With the image of the snapshot, if there is a new one.
@@ -145,6 +146,7 @@ impl MetadataLog {
         if !self.is_leader() {
             return vec![Reply { token: input.token, result: Err(RequestError::not_controller()) }];
         }
+        let input = Input { request: self.planted.request(input.request, self.image()), ..input };
         let raft = &mut self.raft;
         self.state.step(now_ms, input, |records| {
             let index = raft.propose(payload(now_ms, records)).map_err(|_| Refused::ThisAppend)?;

@@ -2,8 +2,11 @@
 //!
 //! Without the cargo feature `planted` the value cannot hold anything and every question is answered `false` at
 //! compile time: release builds contain none of this. Those of the log itself are in `logspine_storage::planted`.
-//! Mistakes of the pure decision about a partition are made here, in what it is told and in what it answers.
+//! Mistakes of the pure decisions are made here, in what they are told and in what they answer.
 
+#[cfg(feature = "planted")]
+use logspine_cluster::metadata::ElectionType;
+use logspine_cluster::metadata::{MetadataImage, Request};
 use logspine_cluster::partition::{FollowerFetch, IsrProposal, Leadership, PartitionState};
 use logspine_cluster::quorum::planted::Bug as QuorumBug;
 #[cfg(feature = "planted")]
@@ -47,6 +50,16 @@ pub enum Bug {
     SnapshotAheadOfState,
     /// The log goes before the snapshot that covers it is on stable storage.
     LogGoneBeforeSnapshot,
+    /// The controller takes an in-sync set that was proposed before the partition last changed (KIP-497).
+    StaleProposalTaken,
+    /// The controller takes an in-sync set from a broker that does not lead any more (KIP-320).
+    DeposedLeaderHeard,
+    /// Any replica leads rather than none (Jepsen, 2013).
+    UncleanElection,
+    /// A broker that registers with another disk is believed to have what it had (KIP-966).
+    NewDiskTakenForOld,
+    /// A broker's second life is never unfenced.
+    FencedForGood,
     /// One of the quorum's own.
     Quorum(QuorumBug),
 }
@@ -105,6 +118,40 @@ impl Planted {
         }
     }
 
+    pub(crate) fn request(self, mut told: Request, image: &MetadataImage) -> Request {
+        match (self.bug, &mut told) {
+            (Some(Bug::UncleanElection), Request::ElectLeaders { election, .. }) => {
+                *election = ElectionType::Unclean
+            }
+            (Some(Bug::NewDiskTakenForOld), Request::RegisterBroker(broker)) => broker.log_dirs.clear(),
+            (Some(Bug::FencedForGood), Request::BrokerHeartbeat { broker_epoch, wants_fence, .. }) => {
+                *wants_fence = *broker_epoch > image.brokers().count() as i64;
+            }
+            (
+                Some(bug @ (Bug::StaleProposalTaken | Bug::DeposedLeaderHeard)),
+                Request::AlterPartition { broker_id, broker_epoch, partitions },
+            ) => {
+                for change in partitions {
+                    let topic = image.topic_by_id(change.topic_id);
+                    let Some(now) = topic.and_then(|topic| topic.partitions.get(&change.index)) else {
+                        continue;
+                    };
+                    if bug == Bug::StaleProposalTaken {
+                        change.partition_epoch = now.partition_epoch;
+                    } else if let Some(leader) =
+                        image.broker(now.leader).filter(|leader| leader.id != *broker_id)
+                    {
+                        (change.leader_epoch, change.partition_epoch) =
+                            (now.leader_epoch, now.partition_epoch);
+                        (*broker_id, *broker_epoch) = (leader.id, leader.epoch);
+                    }
+                }
+            }
+            _ => {}
+        }
+        told
+    }
+
     pub(crate) fn proposal(self, mut proposal: IsrProposal, state: &mut PartitionState) -> IsrProposal {
         match self.bug {
             Some(Bug::LivesNotTold) => proposal.isr.iter_mut().for_each(|(_, epoch)| *epoch = -1),
@@ -122,6 +169,10 @@ impl Planted {
     }
 
     pub(crate) fn follower_fetch(self, told: FollowerFetch, _current: LeaderEpoch) -> FollowerFetch {
+        told
+    }
+
+    pub(crate) fn request(self, told: Request, _image: &MetadataImage) -> Request {
         told
     }
 

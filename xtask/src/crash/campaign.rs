@@ -78,13 +78,14 @@ pub const POWER_CUTS: Kind = Kind {
     success: NOTHING_LOST,
 };
 /// Every world of the simulator.
-pub const SIMULATED: [Kind; 6] = [
+pub const SIMULATED: [Kind; 7] = [
     SIMULATED_LOG,
     world("simulated partition", "nothing_that_a_partition", "power cuts within simulated partitions"),
     world("simulated offsets", "offsets_that_were_answered", "power cuts within simulated group offsets"),
     world("simulated metadata", "metadata_that_was_answered", "power cuts within simulated metadata"),
     world("simulated replicas", "three_replicas_keep", "power cuts within simulated replicated partitions"),
     world("simulated quorum", "several_controllers_agree", "power cuts within simulated metadata quorums"),
+    world("simulated cluster", "whole_nodes_keep", "power cuts within simulated clusters"),
 ];
 
 const fn world(name: &'static str, filter: &'static str, figure: &'static str) -> Kind {

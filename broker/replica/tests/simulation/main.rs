@@ -3,10 +3,11 @@
 //! its vote.
 //!
 //! The shipped code runs on a simulated disk that forgets what was not synced. A seed decides what happens next; the
-//! power goes after any single operation, writes and syncs fail, the disk fills up. Five worlds, each compared with a
-//! model of what it promised: `partition.rs`, `offsets.rs`, `metadata.rs`, and with several nodes `replication/` and
-//! `quorum.rs`; `seeds.rs` says which seeds run. Every planted bug must be found from its recorded seed.
+//! power goes after any single operation, writes and syncs fail, the disk fills up. Six worlds, each compared with a
+//! model of what it promised: `partition.rs`, `offsets.rs`, `metadata.rs`, with several nodes `replication/` and `quorum.rs`,
+//! and all of it together in `cluster/`; `seeds.rs` says which seeds run. Every planted bug must be found from its recorded seed.
 
+mod cluster;
 mod metadata;
 mod offsets;
 mod partition;
@@ -14,6 +15,8 @@ mod quorum;
 mod replication;
 mod seeds;
 mod weather;
+
+use std::collections::BTreeSet;
 
 use logspine_cluster::quorum::planted::Bug as QuorumBug;
 use logspine_replica::planted::{Bug, Planted};
@@ -95,6 +98,15 @@ fn quorum(seed: u64, replica: Planted, _storage: StoragePlanted) -> Result<Lived
     Ok(Lived { cuts: world.cuts, rare: world.lost_disks, answers, trace: world.trace })
 }
 
+fn cluster(seed: u64, replica: Planted, storage: StoragePlanted) -> Result<Lived, String> {
+    let mut world = cluster::World::new(seed, replica, storage);
+    let done =
+        world.form().and_then(|()| (0..STEPS).try_for_each(|_| world.step())).and_then(|()| world.heal());
+    finish(seed, done, &world.trace)?;
+    let (answers, rare) = world.reached();
+    Ok(Lived { cuts: world.cuts(), rare, answers, trace: world.trace })
+}
+
 /// The broken promise with its seed and what happened last.
 fn finish(seed: u64, done: Result<(), String>, trace: &[String]) -> Result<(), String> {
     let last = &trace[trace.len().saturating_sub(20)..];
@@ -131,8 +143,22 @@ fn several_controllers_agree_in_any_weather_and_lose_nothing_that_was_answered()
 }
 
 #[test]
+fn whole_nodes_keep_every_invariant_of_the_models_in_any_trouble() {
+    seeds::each("clusters", 0, 500, |seed| Ok(healthy(cluster, seed)?.cuts));
+}
+
+#[test]
+fn a_cluster_in_trouble_still_answers_and_its_leaders_change() {
+    let lives: Vec<_> = (0..20).map(|seed| healthy(cluster, seed).expect("a healthy cluster")).collect();
+    let sum = |of: fn(&Lived) -> u64| lives.iter().map(of).sum::<u64>();
+    let (answers, reigns) = (sum(|lived| lived.answers), sum(|lived| lived.rare));
+    println!("{answers} answers, {reigns} reigns");
+    assert!(answers > 400 && reigns > 60);
+}
+
+#[test]
 fn one_seed_twice_gives_one_trace() {
-    for run in [partition as Run, replication, offsets, metadata, quorum] {
+    for run in [partition as Run, replication, offsets, metadata, quorum, cluster] {
         for seed in 0..5 {
             assert_eq!(healthy(run, seed), healthy(run, seed), "seed {seed}");
         }
@@ -153,7 +179,7 @@ fn the_workloads_reach_what_is_rare() {
 }
 
 /// A bug, the world that catches it, and the seed from which it does; found by `find_seeds_of_planted_bugs`.
-const CAUGHT: [(&str, Run, Result<Bug, StorageBug>, u64); 35] = [
+const CAUGHT: &[(&str, Run, Result<Bug, StorageBug>, u64)] = &[
     ("partition", partition, Ok(Bug::WatermarkFromLogEnd), 0),
     ("partition", partition, Err(StorageBug::DurableEndMovedInBeginFlush), 0),
     ("partition", partition, Err(StorageBug::DirectoryNotSynced), 1),
@@ -189,6 +215,19 @@ const CAUGHT: [(&str, Run, Result<Bug, StorageBug>, u64); 35] = [
     ("quorum", quorum, Ok(Bug::LogGoneBeforeSnapshot), 3),
     ("quorum", quorum, Ok(Bug::Quorum(QuorumBug::AnyDirectoryCounts)), 2),
     ("quorum", quorum, Ok(Bug::Quorum(QuorumBug::DecidesTooEarly)), 1),
+    ("cluster", cluster, Ok(Bug::StaleProposalTaken), 4),
+    ("cluster", cluster, Ok(Bug::DeposedLeaderHeard), 14),
+    ("cluster", cluster, Ok(Bug::UncleanElection), 59),
+    ("cluster", cluster, Ok(Bug::NewDiskTakenForOld), 0),
+    ("cluster", cluster, Ok(Bug::FencedForGood), 0),
+    ("cluster", cluster, Ok(Bug::TruncationByWatermark), 0),
+    ("cluster", cluster, Ok(Bug::FetchBeforeSync), 11),
+    ("cluster", cluster, Ok(Bug::MinIsrIgnored), 0),
+    ("cluster", cluster, Ok(Bug::ProposalNotCounted), 0),
+    ("cluster", cluster, Ok(Bug::PendingKeptAfterLoss), 0),
+    ("cluster", cluster, Ok(Bug::ResponseBeforeCommit), 0),
+    ("cluster", cluster, Ok(Bug::ReplaySkipsTail), 0),
+    ("cluster", cluster, Ok(Bug::Quorum(QuorumBug::DecidesTooEarly)), 0),
 ];
 
 fn with_bug(run: Run, bug: Result<Bug, StorageBug>, seed: u64) -> Result<Lived, String> {
@@ -200,13 +239,18 @@ fn with_bug(run: Run, bug: Result<Bug, StorageBug>, seed: u64) -> Result<Lived, 
 
 #[test]
 fn each_planted_bug_is_caught_from_its_recorded_seed() {
-    for (world, run, bug, seed) in CAUGHT {
+    for &(world, run, bug, seed) in CAUGHT {
         let caught = with_bug(run, bug, seed);
         let caught = caught.expect_err(&format!("{bug:?} is not caught in {world} by seed {seed}"));
         println!("{bug:?}: {}", caught.chars().take(160).collect::<String>());
         healthy(run, seed).unwrap_or_else(|error| panic!("without the bug: {error}"));
     }
-    println!("FIGURE planted bugs caught over partitions, offsets and metadata: {}", CAUGHT.len());
+    let bugs: BTreeSet<_> = CAUGHT.iter().map(|(_, _, bug, _)| format!("{bug:?}")).collect();
+    println!(
+        "FIGURE planted bugs caught in replicas, controllers and coordinators: {}, in {} cases",
+        bugs.len(),
+        CAUGHT.len()
+    );
 }
 
 /// Seeds in which a planted bug is looked for.
@@ -216,7 +260,7 @@ const SEARCHED: u64 = 100_000;
 #[ignore = "prints the table above, or the lines with LOGSPINE_BUG in them; run it when a workload changes"]
 fn find_seeds_of_planted_bugs() {
     let wanted = std::env::var("LOGSPINE_BUG").unwrap_or_default();
-    for (world, run, bug, _) in CAUGHT {
+    for &(world, run, bug, _) in CAUGHT {
         if !format!("{world} {bug:?}").contains(&wanted) {
             continue;
         }

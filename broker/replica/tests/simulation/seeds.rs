@@ -18,6 +18,8 @@ fn number(name: &str) -> Option<u64> {
 /// Runs `run` over `fixed` seeds from 0 on and `fresh` new ones; returns the sum of what it counts.
 pub fn each(name: &str, fixed: u64, fresh: u64, run: impl Fn(u64) -> Result<u64, String>) -> u64 {
     let first = number("LOGSPINE_FIRST_SEED").unwrap_or_else(fresh_start);
+    // A campaign has met the fixed ones before.
+    let fixed = if number("LOGSPINE_SEEDS").is_some() { 0 } else { fixed };
     let fresh = first..first + number("LOGSPINE_SEEDS").unwrap_or(fresh);
     let seeds: Vec<u64> = match number("LOGSPINE_SEED") {
         Some(seed) => vec![seed],

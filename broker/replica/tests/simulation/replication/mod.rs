@@ -19,7 +19,8 @@ use logspine_storage::planted::Planted as StoragePlanted;
 use logspine_storage::sim_disk::Rng;
 
 use crate::weather;
-use broker::{Broker, Flushing};
+use broker::Broker;
+pub use broker::Flushing;
 use client::Producer;
 use controller::{Controller, MIN_INSYNC_REPLICAS, role_of};
 use network::{Answered, Body, Network, Packet};
