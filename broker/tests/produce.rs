@@ -218,3 +218,17 @@ fn zstd_needs_a_version_that_can_read_it() {
         assert_eq!(code(&answer.responses[0].partition_responses[0]), expected, "version {version}");
     }
 }
+
+#[test]
+fn batches_behind_one_that_may_be_tried_again_are_not_called_out_of_order() {
+    let (_broker, mut client) = with_topic(&[]);
+    let mut send = |batch: &[u8]| code(&produce(&mut client, "t", 0, batch));
+    let numbered = |sequence| idempotent(9, 0, sequence, &["a"]);
+    assert_eq!(send(&numbered(0)), ErrorCode::None);
+    let mut garbled = numbered(1);
+    *garbled.last_mut().unwrap() ^= 1;
+    assert_eq!(send(&garbled), ErrorCode::CorruptMessage);
+    assert_eq!([2, 3, 4, 5].map(|sequence| send(&numbered(sequence))), [ErrorCode::CorruptMessage; 4]);
+    assert_eq!(send(&numbered(6)), ErrorCode::OutOfOrderSequenceNumber, "no producer has more in flight");
+    assert_eq!([1, 2].map(|sequence| send(&numbered(sequence))), [ErrorCode::None; 2]);
+}

@@ -12,6 +12,7 @@ use logspine_protocol::api_key::ApiKey;
 use logspine_protocol::compression::Codec;
 use parking_lot::Mutex;
 
+use super::gaps::Gaps;
 use crate::broker::Broker;
 use crate::config::ListenerName;
 
@@ -24,6 +25,7 @@ pub struct ConnectionInfo {
     pub local: SocketAddr,
     /// Held by the produce request that appends now; those behind it wait in their order.
     pub produce_turn: tokio::sync::Mutex<()>,
+    pub(super) gaps: Gaps,
     /// One bit for each codec that this client was seen to use rightly.
     trusted_codecs: AtomicU8,
     is_refusal_told: AtomicBool,
@@ -40,6 +42,7 @@ impl ConnectionInfo {
             peer,
             local,
             produce_turn,
+            gaps: Gaps::default(),
             trusted_codecs,
             is_refusal_told,
             mute_ms: AtomicU16::new(0),

@@ -8,6 +8,7 @@
 
 mod answer;
 mod context;
+mod gaps;
 
 pub mod add_raft_voter;
 pub mod alter_client_quotas;
@@ -106,7 +107,9 @@ macro_rules! apis {
                 min_version: 3,
                 max_version: 13,
                 difference: "acks=all is answered after the sync (`flush.messages=1`). Transactional batches are \
-                             refused: INVALID_TXN_STATE. How far records are checked: `message.validation`.",
+                             refused: INVALID_TXN_STATE. How far records are checked: `message.validation`. A batch \
+                             in flight behind one that was refused for a passing reason gets that reason, not \
+                             OUT_OF_ORDER_SEQUENCE_NUMBER.",
             },
             ServedApi {
                 key: ApiKey::Fetch,

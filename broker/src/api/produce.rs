@@ -102,6 +102,7 @@ pub async fn respond(context: &RequestContext, body: &[u8]) -> Result<Outcome, R
     let mut responses = append_all(context, &request, &mut waiting).await;
     drop(turn);
     wait_all(context, &mut responses, waiting, deadline).await;
+    context.connection.gaps.explain(&mut responses);
     let node_endpoints = name_new_leaders(context, &mut responses);
     let throttle_time_ms = throttle::charge(context, QuotaKey::ProducerByteRate, body.len() as u64);
     let response = ProduceResponse { responses, node_endpoints, throttle_time_ms };

@@ -2,8 +2,7 @@
 //! new batch and a gap from a continuation.
 //!
 //! Checked before an append by a leader, applied after every append. State is rebuilt from the newest snapshot
-//! file and the batches behind it; a snapshot keeps only the last batch of each producer, as Kafka's. Kafka:
-//! `ProducerStateManager`, `ProducerAppendInfo`, `ProducerStateEntry`.
+//! file and the batches behind it. Kafka: `ProducerStateManager`, `ProducerAppendInfo`, `ProducerStateEntry`.
 
 mod snapshot;
 

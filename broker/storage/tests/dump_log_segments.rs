@@ -152,7 +152,10 @@ fn kafka_reads_every_file_of_a_log_that_was_closed() {
     let snapshots = dump(&libs, &written.dir, &["snapshot"]);
     let last = snapshots.rsplit("Dumping ").next().unwrap();
     assert!(last.contains(&format!("{:020}.snapshot", end.0)), "{snapshots}");
-    let producers: Vec<_> = last.lines().filter(|line| line.starts_with("producerId: ")).collect();
+    let entries: Vec<_> = last.lines().filter(|line| line.starts_with("producerId: ")).collect();
+    // Of each producer's entries Kafka keeps the last.
+    let by_producer = entries.chunk_by(|one, next| one.split(' ').nth(1) == next.split(' ').nth(1));
+    let producers: Vec<_> = by_producer.filter_map(|entries| entries.last()).collect();
     assert_eq!(producers.len(), 4, "{last}");
     assert!(
         producers[0].starts_with(

@@ -1,14 +1,16 @@
 //! The `.snapshot` file: producer state as of the offset in its name.
 //!
 //! Version i16 = 1, CRC-32C u32 over what follows, count i32, then entries of 46 bytes. The checksum makes it safe
-//! to write without a rename: a torn file is as good as none, the state is then rebuilt from the log. Kafka:
+//! to write without a rename: a torn file is as good as none, the state is then rebuilt from the log. A producer has
+//! an entry for each batch that is remembered, oldest first; Kafka writes the last only, and keeps the last that it reads
+//! (decision 0033). Kafka:
 //! `ProducerSnapshot.json`, `ProducerStateManager.readSnapshot`.
 
 use std::collections::VecDeque;
 
 use logspine_protocol::types::{Offset, ProducerEpoch, ProducerId};
 
-use super::{ProducedBatch, ProducerState, Producers};
+use super::{BATCHES_MAX, ProducedBatch, ProducerState, Producers};
 
 const VERSION: i16 = 1;
 const CRC_END: usize = 6;
@@ -25,20 +27,15 @@ pub(crate) enum SnapshotError {
 impl Producers {
     /// The file's bytes.
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut body = Vec::with_capacity(4 + self.by_id.len() * 46);
-        body.extend_from_slice(&(self.by_id.len() as i32).to_be_bytes());
+        let count: usize = self.by_id.values().map(|state| state.batches.len().max(1)).sum();
+        let mut body = Vec::with_capacity(4 + count * 46);
+        body.extend_from_slice(&(count as i32).to_be_bytes());
         for (id, state) in &self.by_id {
-            let last = state.batches.back();
-            body.extend_from_slice(&id.0.to_be_bytes());
-            body.extend_from_slice(&state.epoch.0.to_be_bytes());
-            body.extend_from_slice(&last.map_or(-1, |batch| batch.last_sequence).to_be_bytes());
-            body.extend_from_slice(&last.map_or(-1, |batch| batch.last_offset.0).to_be_bytes());
-            body.extend_from_slice(&last.map_or(0, |batch| batch.offset_delta).to_be_bytes());
-            body.extend_from_slice(&state.last_timestamp.to_be_bytes());
-            body.extend_from_slice(&state.coordinator_epoch.to_be_bytes());
-            body.extend_from_slice(
-                &state.current_txn_first_offset.map_or(-1, |offset| offset.0).to_be_bytes(),
-            );
+            for older in state.batches.iter().rev().skip(1).rev() {
+                // Kafka leaves out entries that have expired: an older one must not outlive the last.
+                put(&mut body, *id, state, Some(older), older.timestamp.min(state.last_timestamp));
+            }
+            put(&mut body, *id, state, state.batches.back(), state.last_timestamp);
         }
         let mut bytes = Vec::with_capacity(CRC_END + body.len());
         bytes.extend_from_slice(&VERSION.to_be_bytes());
@@ -61,7 +58,9 @@ impl Producers {
         let count = i32::from_be_bytes(input.take()?);
         let mut producers = Producers::default();
         for _ in 0..count {
-            let (id, state) = input.producer()?;
+            let (id, mut state) = input.producer()?;
+            let older = producers.by_id.remove(&id).into_iter().flat_map(|older| older.batches);
+            older.rev().take(BATCHES_MAX - 1).for_each(|batch| state.batches.push_front(batch));
             if let Some(first_offset) = state.current_txn_first_offset {
                 producers.open_transactions.insert(first_offset, id);
             }
@@ -69,6 +68,23 @@ impl Producers {
         }
         if input.0.is_empty() { Ok(producers) } else { Err(SnapshotError::Corrupt) }
     }
+}
+
+fn put(
+    body: &mut Vec<u8>,
+    id: ProducerId,
+    state: &ProducerState,
+    batch: Option<&ProducedBatch>,
+    timestamp: i64,
+) {
+    body.extend_from_slice(&id.0.to_be_bytes());
+    body.extend_from_slice(&state.epoch.0.to_be_bytes());
+    body.extend_from_slice(&batch.map_or(-1, |batch| batch.last_sequence).to_be_bytes());
+    body.extend_from_slice(&batch.map_or(-1, |batch| batch.last_offset.0).to_be_bytes());
+    body.extend_from_slice(&batch.map_or(0, |batch| batch.offset_delta).to_be_bytes());
+    body.extend_from_slice(&timestamp.to_be_bytes());
+    body.extend_from_slice(&state.coordinator_epoch.to_be_bytes());
+    body.extend_from_slice(&state.current_txn_first_offset.map_or(-1, |offset| offset.0).to_be_bytes());
 }
 
 struct Input<'b>(&'b [u8]);

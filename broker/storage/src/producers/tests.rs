@@ -120,3 +120,12 @@ fn a_snapshot_gives_back_the_last_batch_and_a_torn_one_is_refused() {
     rotten[20] ^= 1;
     assert_eq!(Producers::decode(&rotten), Err(SnapshotError::Corrupt));
 }
+
+#[test]
+fn a_snapshot_forgets_no_batch_that_may_be_in_flight() {
+    let mut producers = Producers::default();
+    (0..7).for_each(|n| apply(&mut producers, &batch(0, n * 10, 10, i64::from(n) * 100)));
+    let read = Producers::decode(&producers.encode()).unwrap();
+    assert_eq!(read, producers);
+    assert_eq!(check(&read, &batch(0, 20, 10, 0)), Ok(Some(200)));
+}

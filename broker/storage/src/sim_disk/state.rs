@@ -343,26 +343,20 @@ impl State {
         settled
     }
 
-    /// Every file with its live content.
+    /// Every file with its live content, in the order of the names.
     pub fn dump(&self) -> Vec<(PathBuf, Vec<u8>)> {
         let mut files = Vec::new();
         let mut dirs = vec![(PathBuf::from("/"), ROOT)];
         while let Some((path, inode)) = dirs.pop() {
             match &self.inodes[&inode] {
                 Inode::Dir(dir) => {
-                    dirs.extend(dir.live.iter().map(|(name, inode)| (path.join(name), *inode)))
+                    dirs.extend(dir.live.iter().rev().map(|(name, inode)| (path.join(name), *inode)))
                 }
                 Inode::File(file) => files.push((path, file.live.clone())),
             }
         }
-        files.sort_unstable_by(|(one, _), (other, _)| names(one).cmp(names(other)));
         files
     }
-}
-
-/// For an order in which `topic-0` comes before `topic-0.gone`.
-fn names(path: &Path) -> impl Iterator<Item = &[u8]> {
-    path.as_os_str().as_encoded_bytes().split(|byte| *byte == b'/')
 }
 
 fn text(path: &Path) -> io::Result<&str> {

@@ -50,7 +50,7 @@ fn in_files(disk: &SimDisk, log_start: i64) -> Result<Vec<Batch>, String> {
     let is_log =
         |path: &Path| path.parent() == Some(&dir) && path.extension().is_some_and(|end| end == "log");
     let files = disk.dump().into_iter().filter(|(path, _)| is_log(path));
-    let bytes: Vec<u8> = files.flat_map(|(_, bytes)| bytes).collect();
+    let bytes = files.map(|(_, bytes)| bytes).collect::<Vec<_>>().concat();
     let mut batches = model::batches(&bytes).map_err(|error| format!("contiguous: in the files: {error}"))?;
     batches.retain(|batch| batch.next > log_start);
     Ok(batches)

@@ -1,9 +1,8 @@
 //! An idempotent producer that follows the leader: it sends in order, and again what nobody acknowledged.
 //!
 //! It believes whoever says that he leads, a deposed one included. What it sent to a reign that is over is open: it
-//! sends it again, to the next leader, under the same sequence. A leader that restarted knows only the newest of its
-//! batches for sure (that is what a snapshot holds): where an older one is refused, it gives up what is open and begins a
-//! new epoch, as Kafka's producer does.
+//! sends it again, to the next leader, under the same sequence. No leader may ever call that out of order: a real
+//! producer would give up, or begin a new epoch and write twice what was open.
 
 use std::collections::VecDeque;
 
@@ -12,6 +11,7 @@ use logspine_protocol::compression::Codec;
 use logspine_protocol::types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 use logspine_replica::view::Fate;
 use logspine_replica::{AppendError, Effects, LeaderAppend};
+use logspine_storage::AppendError::OutOfOrderSequence;
 use logspine_storage::sim_disk::Rng;
 
 use super::broker::Broker;
@@ -30,18 +30,15 @@ struct Placed {
 
 #[derive(Debug, Clone)]
 struct Sent {
-    /// Records are numbered without end, sequences begin again with each epoch.
+    /// Its sequence, too.
     first_number: i32,
-    first_sequence: i32,
     records: i32,
     placed: Option<Placed>,
 }
 
 #[derive(Default)]
 pub struct Producer {
-    epoch: i16,
     next_number: i32,
-    next_sequence: i32,
     in_flight: VecDeque<Sent>,
     /// The leader it is connected to, in that life.
     connected: Option<(usize, i64)>,
@@ -58,10 +55,8 @@ impl Producer {
         if self.in_flight.len() < IN_FLIGHT_MAX {
             // Many batches are as long as others.
             let records = if rng.percent(50) { 1 } else { 1 + rng.below(4) as i32 };
-            let (first_number, first_sequence) = (self.next_number, self.next_sequence);
-            self.in_flight.push_back(Sent { first_number, first_sequence, records, placed: None });
+            self.in_flight.push_back(Sent { first_number: self.next_number, records, placed: None });
             self.next_number += records;
-            self.next_sequence += records;
         }
         self.send_open(now_ms, brokers)
     }
@@ -100,14 +95,13 @@ impl Producer {
         let Some(life) = &mut brokers[at].life else { return Ok(effects) };
         for sent in self.in_flight.iter_mut().skip_while(|sent| sent.placed.is_some()) {
             let append = LeaderAppend { require_min_isr: true, now_ms };
-            let appended = match life.partition.append(&batch(sent, self.epoch, now_ms), append) {
+            let appended = match life.partition.append(&batch(sent, now_ms), append) {
                 Ok(appended) => appended,
+                Err(error @ AppendError::Log(OutOfOrderSequence { .. })) => {
+                    return Err(format!("{sent:?} is forgotten: {error}"));
+                }
                 Err(error) => {
                     (self.connected, self.refusal) = (None, error.to_string());
-                    if is_forgotten(&error) {
-                        (self.epoch, self.next_sequence) = (self.epoch + 1, 0);
-                        self.in_flight.clear();
-                    }
                     break;
                 }
             };
@@ -143,18 +137,9 @@ impl Producer {
     }
 }
 
-/// The log has newer batches of the producer, and does not know this one any more.
-fn is_forgotten(error: &AppendError) -> bool {
-    matches!(
-        error,
-        AppendError::Log(logspine_storage::AppendError::OutOfOrderSequence { sequence, last_sequence, .. })
-            if sequence <= last_sequence
-    )
-}
-
-fn batch(sent: &Sent, epoch: i16, now_ms: i64) -> Vec<u8> {
+fn batch(sent: &Sent, now_ms: i64) -> Vec<u8> {
     let mut builder =
-        BatchBuilder::new(Codec::None).producer(ProducerId(1), ProducerEpoch(epoch), sent.first_sequence);
+        BatchBuilder::new(Codec::None).producer(ProducerId(1), ProducerEpoch(0), sent.first_number);
     for record in 0..sent.records {
         let value = (sent.first_number + record).to_be_bytes();
         builder.append(now_ms, Some(b"k"), Some(&value), &[]);
