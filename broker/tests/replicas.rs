@@ -15,7 +15,7 @@ use logspine_protocol::messages::fetch::{self, FetchRequest, FetchResponse, Part
 use logspine_protocol::messages::produce::ProduceResponse;
 use logspine_protocol::types::{BrokerId, TopicId};
 use support::calls::{FETCH, batch, fetch, fetch_request, offsets, produce, produce_request};
-use support::cluster::Cluster;
+use support::cluster::{Cluster, becomes};
 use support::raw::RawClient;
 
 const WITHIN: Duration = Duration::from_secs(30);
@@ -215,4 +215,21 @@ fn who_asks_a_follower_is_told_who_leads_and_where() {
             (leader.0, fetch_epoch)
         );
     });
+}
+
+#[test]
+fn a_broker_without_a_replica_does_not_call_the_partition_unknown() {
+    let cluster = Cluster::start(3, &[]);
+    with_client(&cluster, async |client| {
+        client.admin().create_topic("t", 1, 1, &BTreeMap::new(), false).await.unwrap();
+    });
+    let code = |id, index| {
+        let request = fetch_request("t", index, 0, i32::MAX);
+        let answer = partition(connect(&cluster, BrokerId(id)).call(&request, ApiKey::Fetch, FETCH));
+        ErrorCode::from_code(answer.error_code).unwrap()
+    };
+    becomes("two brokers send the client on", || {
+        (0..3).filter(|id| code(*id, 0) == ErrorCode::NotLeaderOrFollower).count() == 2
+    });
+    assert_eq!([0, 1, 2].map(|id| code(id, 1)), [ErrorCode::UnknownTopicOrPartition; 3]);
 }

@@ -13,8 +13,8 @@ use logspine_protocol::messages::delete_records::{
 };
 use logspine_protocol::types::Offset;
 
-use super::{RequestContext, duplicates, partition_errors};
-use crate::partition::{Lookup, PartitionHandle};
+use super::{RequestContext, duplicates, partition_errors, replicas};
+use crate::partition::PartitionHandle;
 
 const HIGH_WATERMARK: i64 = -1;
 
@@ -64,15 +64,8 @@ async fn delete(
 }
 
 fn find(context: &RequestContext, topic: &str, index: i32) -> Result<Arc<PartitionHandle>, ErrorCode> {
-    let registry = &context.broker.partitions;
-    let topic_id = registry.topic_id(topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    let partition = match registry.lookup(topic_id, index) {
-        Lookup::Here(partition) if partition.view().is_leader() => partition,
-        Lookup::Here(_) => return Err(ErrorCode::NotLeaderOrFollower),
-        Lookup::Opening => return Err(partition_errors::OPENING),
-        Lookup::Offline => return Err(ErrorCode::KafkaStorageError),
-        Lookup::Unknown => return Err(ErrorCode::UnknownTopicOrPartition),
-    };
+    let partition = replicas::by_name(context, topic, index)?;
+    partition_errors::check_leader(partition.view(), -1)?;
     if logspine_cluster::metadata::is_internal(topic) {
         return Err(ErrorCode::InvalidTopicException);
     }

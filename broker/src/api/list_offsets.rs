@@ -17,8 +17,8 @@ use logspine_protocol::types::Offset;
 use logspine_replica::{Isolation, PartitionView};
 use logspine_storage::ReadError;
 
-use super::{RequestContext, duplicates, partition_errors};
-use crate::partition::{Lookup, PartitionHandle};
+use super::{RequestContext, duplicates, partition_errors, replicas};
+use crate::partition::PartitionHandle;
 
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
@@ -136,14 +136,7 @@ fn find_partition(
     topic: &str,
     asked: &ListOffsetsPartition,
 ) -> Result<Arc<PartitionHandle>, ErrorCode> {
-    let registry = &context.broker.partitions;
-    let topic_id = registry.topic_id(topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    let partition = match registry.lookup(topic_id, asked.partition_index) {
-        Lookup::Here(partition) => partition,
-        Lookup::Opening => return Err(partition_errors::OPENING),
-        Lookup::Offline => return Err(ErrorCode::KafkaStorageError),
-        Lookup::Unknown => return Err(ErrorCode::UnknownTopicOrPartition),
-    };
+    let partition = replicas::by_name(context, topic, asked.partition_index)?;
     partition_errors::check_leader(partition.view(), asked.current_leader_epoch)?;
     Ok(partition)
 }

@@ -9,6 +9,7 @@
 mod answer;
 mod context;
 mod gaps;
+mod replicas;
 
 pub mod add_raft_voter;
 pub mod alter_client_quotas;

@@ -10,8 +10,7 @@ use logspine_protocol::messages::offset_for_leader_epoch::{
 };
 use logspine_protocol::types::LeaderEpoch;
 
-use super::{RequestContext, partition_errors};
-use crate::partition::Lookup;
+use super::{RequestContext, partition_errors, replicas};
 
 pub async fn handle(
     context: &RequestContext,
@@ -38,14 +37,7 @@ fn find(
     topic: &str,
     asked: &OffsetForLeaderPartition,
 ) -> Result<Option<(i32, i64)>, ErrorCode> {
-    let registry = &context.broker.partitions;
-    let topic_id = registry.topic_id(topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    let partition = match registry.lookup(topic_id, asked.partition) {
-        Lookup::Here(partition) => partition,
-        Lookup::Opening => return Err(partition_errors::OPENING),
-        Lookup::Offline => return Err(ErrorCode::KafkaStorageError),
-        Lookup::Unknown => return Err(ErrorCode::UnknownTopicOrPartition),
-    };
+    let partition = replicas::by_name(context, topic, asked.partition)?;
     partition_errors::check_leader(partition.view(), asked.current_leader_epoch)?;
     let end = partition.view().end_of_epoch(LeaderEpoch(asked.leader_epoch));
     Ok(end.map(|end| (end.epoch.0, end.end_offset.0)))

@@ -28,8 +28,10 @@ use tokio::sync::oneshot;
 use tracing::{debug, warn};
 
 use super::new_leaders::{self, NewLeaders, Node};
-use super::{Outcome, Refusal, RequestContext, duplicates, encode_answer, partition_errors, throttle};
-use crate::partition::{Lookup, PartitionError, PartitionHandle, Produced};
+use super::{
+    Outcome, Refusal, RequestContext, duplicates, encode_answer, partition_errors, replicas, throttle,
+};
+use crate::partition::{PartitionError, PartitionHandle, Produced};
 
 /// The client id under which Kafka's admin tools may write to internal topics.
 const ADMIN_CLIENT_ID: &str = "__admin_client";
@@ -201,19 +203,22 @@ fn find(
     topic: &TopicProduceData<'_>,
     index: i32,
 ) -> Result<Arc<PartitionHandle>, Failure> {
-    let registry = &context.broker.partitions;
-    let by_id = context.api_version >= 13;
-    let topic_id = if by_id { Some(topic.topic_id) } else { registry.topic_id(&topic.name) };
-    let lookup = topic_id.map_or(Lookup::Unknown, |topic_id| registry.lookup(topic_id, index));
-    let (code, message) = match lookup {
-        Lookup::Here(partition) if partition.view().is_leader() => return may_write(context, partition),
-        Lookup::Here(_) => (ErrorCode::NotLeaderOrFollower, "another broker leads the partition"),
-        Lookup::Opening => (partition_errors::OPENING, "the partition is being recovered after a start"),
-        Lookup::Offline => (ErrorCode::KafkaStorageError, "the partition's log cannot be opened"),
-        Lookup::Unknown if by_id && context.broker.metadata.image().topic_by_id(topic.topic_id).is_none() => {
-            (ErrorCode::UnknownTopicId, "no topic has this id")
+    let found = match context.api_version >= 13 {
+        true => replicas::by_id(context, topic.topic_id, index),
+        false => replicas::by_name(context, &topic.name, index),
+    };
+    let code = match found {
+        Ok(partition) if partition.view().is_leader() => return may_write(context, partition),
+        Ok(_) => ErrorCode::NotLeaderOrFollower,
+        Err(code) => code,
+    };
+    let message = match code {
+        ErrorCode::NotLeaderOrFollower => {
+            "another broker leads the partition, or it is being recovered after a start"
         }
-        Lookup::Unknown => (ErrorCode::UnknownTopicOrPartition, "there is no such topic or partition"),
+        ErrorCode::KafkaStorageError => "the partition's log cannot be opened",
+        ErrorCode::UnknownTopicId => "no topic has this id",
+        _ => "there is no such topic or partition",
     };
     Err(Failure::new(code, message))
 }

@@ -16,9 +16,9 @@ use logspine_storage::{AbortedTxn, LogSlice, ReadError};
 use super::follower::Follower;
 use super::plan::{Plan, TopicKey, Wanted};
 use super::rack::RackReader;
-use crate::api::{RequestContext, partition_errors};
+use crate::api::{RequestContext, partition_errors, replicas};
 use crate::broker::Broker;
-use crate::partition::{FetchWaiter, Lookup, PartitionHandle, Watch};
+use crate::partition::{FetchWaiter, PartitionHandle, Watch};
 
 /// What one partition answers.
 pub struct PartitionRead {
@@ -317,20 +317,8 @@ impl Reads {
 }
 
 fn find(context: &RequestContext, wanted: &Wanted) -> Result<Arc<PartitionHandle>, ErrorCode> {
-    let registry = &context.broker.partitions;
-    let topic_id = match &wanted.topic {
-        TopicKey::Id(topic_id) => Some(*topic_id),
-        TopicKey::Name(name) => registry.topic_id(name),
-    };
-    match topic_id.map_or(Lookup::Unknown, |topic_id| registry.lookup(topic_id, wanted.partition)) {
-        Lookup::Here(partition) => Ok(partition),
-        Lookup::Opening => Err(partition_errors::OPENING),
-        Lookup::Offline => Err(ErrorCode::KafkaStorageError),
-        Lookup::Unknown => match &wanted.topic {
-            TopicKey::Id(topic_id) if context.broker.metadata.image().topic_by_id(*topic_id).is_none() => {
-                Err(ErrorCode::UnknownTopicId)
-            }
-            _ => Err(ErrorCode::UnknownTopicOrPartition),
-        },
+    match &wanted.topic {
+        TopicKey::Id(topic_id) => replicas::by_id(context, *topic_id, wanted.partition),
+        TopicKey::Name(name) => replicas::by_name(context, name, wanted.partition),
     }
 }
