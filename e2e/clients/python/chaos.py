@@ -6,6 +6,7 @@ answered; the end of standard input ends the rest.
 Run: python3 chaos.py BOOTSTRAP TOPIC PARTITIONS WRITER TICK_MS
 """
 
+import os
 import sys
 import threading
 import time
@@ -13,8 +14,11 @@ import time
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
 bootstrap, topic, partitions, writer, tick_s = (*sys.argv[1:3], int(sys.argv[3]), sys.argv[4], int(sys.argv[5]) / 1000)
-QUIET = {"bootstrap.servers": bootstrap, "log_level": 0}
+# What it believed of brokers and leaders goes to standard error, for whoever looks into a failure.
+SETTINGS = {"bootstrap.servers": bootstrap, "debug": "broker,topic,eos"}
 CHUNK, CHUNK_S = 100, 0.1
+# Longer than its own time-out of a request.
+STUCK_S = 70
 now = time.monotonic_ns
 printing = threading.Lock()
 stop, over = threading.Event(), threading.Event()
@@ -26,7 +30,7 @@ def tell(*fact):
 
 
 def produce():
-    producer = Producer({**QUIET, "acks": "all", "enable.idempotence": True})
+    producer = Producer({**SETTINGS, "acks": "all", "enable.idempotence": True})
 
     def answered(error, message):
         value = message.value().decode()
@@ -60,7 +64,10 @@ class Reader:
     def __init__(self, name, config):
         self.name, self.chunk = name, {}
         self.began = now()
-        self.consumer = Consumer({**QUIET, "auto.offset.reset": "earliest", "enable.auto.commit": False, **config})
+        # By partition: the last record's offset and leader epoch; and where epochs began.
+        self.last, self.beginnings = {}, set()
+        self.config = {**SETTINGS, "client.id": name, "auto.offset.reset": "earliest", "enable.auto.commit": False, **config}
+        self.consumer = Consumer(self.config)
 
     def run(self):
         while not over.is_set():
@@ -68,11 +75,23 @@ class Reader:
             if message is not None and message.error():
                 tell("error", self.name, message.error().name())
             elif message is not None:
+                self.watch(message.partition(), message.offset(), message.leader_epoch())
                 self.chunk.setdefault(message.partition(), []).append((message.offset(), message.value().decode()))
             is_full = sum(map(len, self.chunk.values())) >= CHUNK or now() - self.began > CHUNK_S * 1e9
             if message is None or is_full:
                 self.done(self.flush())
         self.consumer.close()
+
+    def watch(self, partition, offset, epoch):
+        """librdkafka may go back to where a leader epoch began: it asks where its epoch ends, takes a late fetch's records
+        meanwhile, and compares the answer with its new position. That alone is excused, and counted."""
+        last_offset, last_epoch = self.last.get(partition, (-1, None))
+        if offset <= last_offset and (partition, offset) in self.beginnings:
+            self.flush()
+            tell("back", self.name, partition)
+        elif epoch != last_epoch:
+            self.beginnings.add((partition, offset))
+        self.last[partition] = offset, epoch
 
     def flush(self):
         """Tells what was gathered; the positions behind it."""
@@ -83,8 +102,28 @@ class Reader:
         self.chunk, self.began = {}, ended
         return positions
 
+
+class ReaderOfAll(Reader):
+    """librdkafka may stop fetching for good when brokers come and go. Then another consumer goes on where it stood, as in an
+    application that is restarted, and that is counted."""
+
+    def __init__(self):
+        super().__init__("librdkafka", {"group.id": "unused"})
+        self.positions, self.abandoned = dict.fromkeys(range(partitions), 0), []
+        self.assign()
+
+    def assign(self):
+        self.consumer.assign([TopicPartition(topic, *position) for position in self.positions.items()])
+        self.moved = dict.fromkeys(self.positions, now())
+
     def done(self, positions):
-        pass
+        self.positions |= positions
+        self.moved |= dict.fromkeys(positions, now())
+        if now() - min(self.moved.values()) > STUCK_S * 1e9:
+            tell("error", self.name, "stuck")
+            self.abandoned.append(self.consumer)  # Its close may never return.
+            self.consumer = Consumer(self.config)
+            self.assign()
 
 
 class Member(Reader):
@@ -97,6 +136,7 @@ class Member(Reader):
     def given(self, _, given):
         self.flush()
         for place in given:
+            self.last.pop(place.partition, None)
             tell("hold", self.name, place.partition, now())
 
     def done(self, positions):
@@ -121,8 +161,7 @@ def flush_often():
             sys.stdout.flush()
 
 
-everything = Reader("librdkafka", {"group.id": "unused"})
-everything.consumer.assign([TopicPartition(topic, partition, 0) for partition in range(partitions)])
+everything = ReaderOfAll()
 members = [Member("librdkafka-group/1"), Member("librdkafka-group/2")]
 running = [threading.Thread(target=run) for run in (produce, everything.run, *(member.run for member in members))]
 for thread in running:
@@ -134,3 +173,5 @@ over.set()
 for thread in running:
     thread.join()
 tell("end")
+sys.stdout.flush()
+os._exit(0)

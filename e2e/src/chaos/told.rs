@@ -4,6 +4,7 @@
 //!     ack VALUE OFFSET NS, fail VALUE ERROR NS       its answer
 //!     read READER PARTITION NS NS OFFSET VALUE ...   a poll, from when to when
 //!     hold GROUP/MEMBER PARTITION NS                 the member was given the partition
+//!     back READER PARTITION                          its library went back by itself: see `clients/python/chaos.py`
 //!     commit GROUP/MEMBER PARTITION NS NS done|ERROR OFFSET
 //!     error WHO ERROR                                an error reached the application
 //!     stopped, end                                   the producer ended, all ended
@@ -100,6 +101,10 @@ impl Told {
             ["hold", member, partition, ns] => {
                 let stay = self.begin(Some(ns.parse()?));
                 self.stays.insert((member.to_owned(), partition.parse()?), stay);
+            }
+            ["back", reader, partition] => {
+                self.stays.remove(&(reader.to_owned(), partition.parse()?));
+                self.error(&format!("{reader}: read a leader epoch again"));
             }
             ["commit", member, partition, began, ended, outcome, offset] => {
                 let register = (group(member).to_owned(), partition.parse()?);

@@ -44,7 +44,7 @@ pub const CHAOS: Kind = Kind {
     test: "chaos_faults",
     filter: "",
     variable: "LOGSPINE_FAULTS",
-    batch: 200,
+    batch: 500,
     is_seeded: false,
     figure: "acknowledged records checked",
     faults: &[],
