@@ -170,7 +170,8 @@ fn life(
     let home = Home::new(cache, programs, Contender::Logspine, "gates")?;
     let before = counter.before(&out);
     let running = home.start_with(&before.iter().map(String::as_str).collect::<Vec<_>>())?;
-    let kblast = Kblast { program: programs.kblast.clone() };
+    // On the broker's processor a request is whole before the broker looks; from another one it races with the broker's reads.
+    let kblast = Kblast { program: programs.kblast.clone(), cpu: 0 };
     let load = |words: &str| kblast.load(&running, words, "counted");
     load(
         "produce -d 1 --warm-up-seconds 0 --seconds 600 --requests 40 --config flush.messages=9223372036854775807",

@@ -1,6 +1,6 @@
 //! Runs the load generator and keeps what it printed.
 //!
-//! Invariants: the load stays on processor 1; its answer is kept whole, figures are picked from it by JSON pointer.
+//! Invariants: the load stays on one processor; its answer is kept whole, figures are picked from it by JSON pointer.
 //! Called by everything that measures.
 
 use std::path::{Path, PathBuf};
@@ -31,6 +31,8 @@ pub fn build(cache: &Cache) -> anyhow::Result<PathBuf> {
 /// The program, ready to be asked.
 pub struct Kblast {
     pub program: PathBuf,
+    /// Where the load runs; brokers are on processor 0.
+    pub cpu: u32,
 }
 
 impl Kblast {
@@ -38,7 +40,7 @@ impl Kblast {
     pub fn load(&self, broker: &Running, words: &str, topic: &str) -> anyhow::Result<Value> {
         let program = Program::new(&self.program)
             .args(words.split_whitespace())
-            .args(["--cpu", "1", "--bootstrap", &broker.bootstrap(), "--topic", topic])
+            .args(["--cpu", &self.cpu.to_string(), "--bootstrap", &broker.bootstrap(), "--topic", topic])
             .args(broker.ids().into_iter().map(|id| format!("--pid={id}")));
         ask(program)
     }

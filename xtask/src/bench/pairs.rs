@@ -111,7 +111,7 @@ impl<'a> Bench<'a> {
         effort: Effort,
     ) -> anyhow::Result<Bench<'a>> {
         let key = Key::of(&programs.logspine, effort.quick)?;
-        let kblast = Kblast { program: programs.kblast.clone() };
+        let kblast = Kblast { program: programs.kblast.clone(), cpu: 1 };
         Ok(Bench {
             cache,
             programs,
