@@ -30,7 +30,6 @@ impl Coordinator {
     }
 
     async fn load_in_background(self, shard: Arc<Shard>) {
-        let Ok(_permit) = Arc::clone(&self.inner.loads).acquire_owned().await else { return };
         let started = Instant::now();
         let end = shard.partition().view().log_end_offset();
         while let Err(error) = shard.wait_committed(end, WATERMARK_PATIENCE).await {
@@ -39,6 +38,8 @@ impl Coordinator {
                 return shard.resign();
             }
         }
+        // Not earlier: a partition that lacks replicas in sync may wait for long, and must not hold the others up.
+        let Ok(_permit) = Arc::clone(&self.inner.loads).acquire_owned().await else { return };
         let reader = Arc::clone(&shard);
         let replay =
             move || GroupLog::new(reader.partition().view()).replay(end, |records| reader.replay(records));
