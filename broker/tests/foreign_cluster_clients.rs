@@ -6,11 +6,14 @@
 mod foreign;
 mod support;
 
-use std::process::Command;
+use std::io::Write as _;
+use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use support::cluster::Cluster;
+use support::calls::{fetch, fetch_request, offsets};
+use support::cluster::{Cluster, becomes, create_on};
+use support::raw::RawClient;
 
 /// Between the end of one broker's recovery and the next kill: a client is in a different part of its story each time.
 const PEACE: Duration = Duration::from_millis(700);
@@ -75,4 +78,33 @@ fn franz_go_notices_only_time() {
 fn librdkafka_notices_only_time() {
     let Some(mut python) = foreign::python("librdkafka_notices_only_time") else { return };
     tells_its_story("librdkafka", python.arg(foreign::clients().join("python/story.py")));
+}
+
+#[test]
+fn kcat_writes_through_the_death_of_its_leader() {
+    if !support::needs("kcat_writes_through_the_death_of_its_leader", "kcat") {
+        return;
+    }
+    let mut cluster = Cluster::start(3, &[]);
+    let leader = &mut RawClient::connect(&cluster.brokers[0].address());
+    create_on(leader, "numbers", &[0, 1, 2]);
+    let mut kcat = Command::new("kcat");
+    // Without -E it ends at the first connection that breaks.
+    kcat.args(["-b", &cluster.bootstrap(), "-P", "-E", "-t", "numbers", "-X", "enable.idempotence=true"]);
+    let mut kcat = kcat.stdin(Stdio::piped()).spawn().unwrap();
+    let mut input = kcat.stdin.take().unwrap();
+    let numbers: String = (0..50_000).map(|number| format!("{number}\n")).collect();
+    let (before, after) = numbers.as_bytes().split_at(numbers.len() / 2);
+
+    input.write_all(before).unwrap();
+    becomes("its leader has records", || {
+        !offsets(&fetch(leader, &fetch_request("numbers", 0, 0, 1))).is_empty()
+    });
+    cluster.brokers[0].kill();
+    input.write_all(after).unwrap();
+    drop(input);
+
+    assert!(kcat.wait().unwrap().success());
+    let read = support::kcat(&cluster.brokers[1], &["-C", "-t", "numbers", "-o", "beginning", "-e"]);
+    assert!(read == numbers.as_bytes(), "{} bytes of {}", read.len(), numbers.len());
 }

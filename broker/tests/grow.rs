@@ -1,8 +1,14 @@
-//! Promise: a cluster grows from one broker to three without a stop, and then does without the first.
+//! Promise: a cluster grows from one broker to three without a stop, and then does without the first; also over a
+//! directory of the version that knew one broker only.
+//!
+//! `testdata/single_broker.tar.gz` is the data directory of that version (commit 79d64d8) after kill -9: topic `orders` with one
+//! record, which group `readers` has read.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on must fail")]
 
 mod support;
+
+use std::process::Command;
 
 use logspine_protocol::api_key::ApiKey;
 use logspine_protocol::messages::alter_partition_reassignments::{
@@ -12,6 +18,7 @@ use logspine_protocol::messages::alter_partition_reassignments::{
 use logspine_protocol::messages::metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponse};
 use support::calls::{batch, create_topic, fetch, fetch_request, offsets, produce};
 use support::cluster::{becomes, voters};
+use support::groups::committed_once_loaded;
 use support::raw::RawClient;
 use support::{Broker, free_port};
 
@@ -68,6 +75,32 @@ fn one_broker_becomes_three_and_the_first_may_go() {
     let mut client = RawClient::connect(&brokers[0].address());
     create_topic(&mut client, "orders", 1, &[]);
     assert_eq!(produce(&mut client, "orders", 0, &batch(1, &["before"])).base_offset, 0);
+    grows(brokers);
+}
+
+#[test]
+fn so_does_a_broker_of_the_version_that_knew_no_others() {
+    let mut brokers = prepared();
+    let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/testdata/single_broker.tar.gz");
+    std::fs::create_dir_all(brokers[0].data_dir()).unwrap();
+    assert!(
+        Command::new("tar")
+            .args(["-xzf", archive, "-C"])
+            .arg(brokers[0].data_dir())
+            .status()
+            .unwrap()
+            .success()
+    );
+    // The bookmark is as old as the archive.
+    brokers[0].also("offsets.retention.minutes=100000000");
+    brokers[0].start_again();
+    assert_eq!(committed_once_loaded(&mut RawClient::connect(&brokers[0].address()), "readers"), 1);
+    grows(brokers);
+}
+
+/// The first of them runs, and has one record.
+fn grows(mut brokers: Vec<Broker>) {
+    let mut client = RawClient::connect(&brokers[0].address());
     assert_eq!(voter_ids(&mut client), [0]);
     brokers[1].start_again();
     brokers[2].start_again();

@@ -3,6 +3,9 @@
 use std::time::{Duration, Instant};
 
 use logspine_protocol::api_key::ApiKey;
+use logspine_protocol::messages::create_topics::{
+    CreatableReplicaAssignment, CreatableTopic, CreateTopicsRequest, CreateTopicsResponse,
+};
 use logspine_protocol::messages::describe_quorum::{
     DescribeQuorumRequest, DescribeQuorumResponse, PartitionData, PartitionDataResponse, TopicData,
 };
@@ -34,6 +37,21 @@ pub fn quorum(client: &mut RawClient) -> PartitionDataResponse<'static> {
 /// Its voters, and the directory ids by which it knows them.
 pub fn voters(client: &mut RawClient) -> Vec<(i32, TopicId)> {
     quorum(client).current_voters.iter().map(|voter| (voter.replica_id, voter.replica_directory_id)).collect()
+}
+
+/// A topic of one partition on these brokers, led by the first.
+pub fn create_on(client: &mut RawClient, name: &str, replicas: &[i32]) {
+    let assignments = vec![CreatableReplicaAssignment { partition_index: 0, broker_ids: replicas.to_vec() }];
+    let topic = CreatableTopic {
+        name: name.into(),
+        num_partitions: -1,
+        replication_factor: -1,
+        assignments,
+        configs: Vec::new(),
+    };
+    let request = CreateTopicsRequest { topics: vec![topic], ..CreateTopicsRequest::default() };
+    let response: CreateTopicsResponse<'_> = client.call(&request, ApiKey::CreateTopics, 7);
+    assert_eq!(response.topics[0].error_code, 0, "{response:?}");
 }
 
 /// Brokers by node id, from 0 on.
