@@ -313,9 +313,10 @@ pub const CELLS: &[Cell] = &[
     },
     Cell {
         id: "W12",
-        title: "many partitions",
+        title: "many partitions (Kafka not warm)",
         parameters: "20 MB/s round-robin in batches of 64 KiB, 1 connection; then 10 s of rest: memory that the broker has grown \
-                     by, and its processor time",
+                     by, and its processor time. Each size has new brokers that have taken 1 GB: Kafka still compiles, so the \
+                     ratio flatters us, and no aim rests on it",
         kind: Kind::LoadApart,
         metric: CPU_PER_GB,
         variants: &[

@@ -192,6 +192,16 @@ impl Home {
     }
 }
 
+/// Of a process or a thread, by its line of `stat`.
+fn cpu_s_in(stat: &str) -> anyhow::Result<f64> {
+    // Linux counts in hundredths of a second on every architecture that we run on.
+    const TICKS_PER_S: f64 = 100.0;
+    let fields: Vec<&str> = stat.rsplit(')').next().unwrap_or_default().split_whitespace().collect();
+    let ticks = |at: usize| fields.get(at).and_then(|text| text.parse::<f64>().ok());
+    let (user, system) = ticks(11).zip(ticks(12)).context("the kernel's stat line is too short")?;
+    Ok((user + system) / TICKS_PER_S)
+}
+
 impl Drop for Home {
     fn drop(&mut self) {
         // Gigabytes that nobody needs any more; the next run would remove them as well.
@@ -216,13 +226,15 @@ impl Running {
 
     /// Processor seconds that the broker has used, in user and kernel mode together.
     pub fn cpu_s(&self) -> anyhow::Result<f64> {
-        // Linux counts in hundredths of a second on every architecture that we run on.
-        const TICKS_PER_S: f64 = 100.0;
-        let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.id()))?;
-        let fields: Vec<&str> = stat.rsplit(')').next().unwrap_or_default().split_whitespace().collect();
-        let ticks = |at: usize| fields.get(at).and_then(|text| text.parse::<f64>().ok());
-        let (user, system) = ticks(11).zip(ticks(12)).context("the kernel's stat line is too short")?;
-        Ok((user + system) / TICKS_PER_S)
+        cpu_s_in(&std::fs::read_to_string(format!("/proc/{}/stat", self.id()))?)
+    }
+
+    /// Processor seconds of the just-in-time compilers of all its nodes.
+    pub fn compiling_s(&self) -> anyhow::Result<f64> {
+        let threads =
+            self.ids().into_iter().flat_map(|id| std::fs::read_dir(format!("/proc/{id}/task"))).flatten();
+        let stats = threads.flatten().flat_map(|thread| std::fs::read_to_string(thread.path().join("stat")));
+        stats.filter(|stat| stat.contains("CompilerThre")).map(|stat| cpu_s_in(&stat)).sum()
     }
 
     /// SIGKILL, and the end.

@@ -33,9 +33,12 @@ const WARM_UP: &[&str] = &[
 /// Brokers that serve one load only: its own path has to be warm.
 const WARM_UP_APART: &[&str] =
     &["produce -s 1024 -B 65536 --warm-up-seconds 0 --seconds 600 --bytes 1000000000"];
-/// The same for clusters: leaders and followers.
-const WARM_UP_REPLICATED: &[&str] =
-    &["produce -a -1 -s 1024 -B 65536 --replicas 0,1,2 --warm-up-seconds 0 --seconds 600 --bytes 1500000000"];
+/// The same for clusters, leaders and followers; many small requests, for a JVM compiles what is called often.
+const WARM_UP_REPLICATED: &str =
+    "produce -a -1 -s 1024 -B 8192 --replicas 0,1,2 --warm-up-seconds 0 --seconds 10 --bytes 500000000";
+/// Kafka is warm when its compilers take no more of a round than this. Three JVMs on one processor need minutes.
+const COMPILING_MAX_S: f64 = 1.0;
+const WARM_UP_ROUNDS_MAX: u32 = 30;
 /// A window ends here even if its time is not over: more would wait for the disk.
 const WINDOW_BYTES: u64 = 4_000_000_000;
 const PAIRS: usize = 2;
@@ -193,6 +196,21 @@ impl<'a> Bench<'a> {
         Ok(())
     }
 
+    /// A new topic in each round, as in each window: the first ones make a JVM throw compiled code away.
+    fn warm_cluster(&self, cluster: &Running) -> anyhow::Result<()> {
+        for round in 0..WARM_UP_ROUNDS_MAX {
+            let (topic, before_s) = (format!("warm-{round}"), cluster.compiling_s()?);
+            self.kblast.load(cluster, &format!("{WARM_UP_REPLICATED} {PAGE_CACHE}"), &topic)?;
+            let compiling_s = cluster.compiling_s()? - before_s;
+            self.kblast.delete(cluster, &topic)?;
+            say(&format!("    warming up: {compiling_s:.1} s of 10 spent compiling"));
+            if compiling_s <= COMPILING_MAX_S {
+                break;
+            }
+        }
+        Ok(())
+    }
+
     fn each_variant(&mut self, cell: &Cell) -> anyhow::Result<Vec<VariantResult>> {
         let mut results = Vec::new();
         for variant in cell.variants {
@@ -204,7 +222,9 @@ impl<'a> Bench<'a> {
                 }
                 Kind::Replicated => {
                     let brokers = Brokers::start::<3>(self.cache, &self.programs, "replicated")?;
-                    self.warm(&brokers, WARM_UP_REPLICATED)?;
+                    Contender::BOTH
+                        .into_iter()
+                        .try_for_each(|contender| self.warm_cluster(brokers.of(contender)))?;
                     self.variant(cell, variant, &brokers)?
                 }
                 _ => {

@@ -29,8 +29,16 @@ pub fn measure(bench: &Bench<'_>) -> anyhow::Result<Vec<VariantResult>> {
     settle();
     let lost_percent = bench.lost_percent()?;
     let ask = |node: &Running, words: &str| bench.kblast.ask(node, words);
-    let made = ask(&nodes[0], &format!("topic --topic {TOPIC} --partitions 20000"))?;
+    let asked = Instant::now();
+    ask(&nodes[0], &format!("topic --topic {TOPIC} --partitions 20000"))?;
+    // A broker shows a partition once it has made its own replica. There is no node 3.
+    nodes[1..]
+        .iter()
+        .try_for_each(|node| ask(node, &format!("handover --topic {TOPIC} --from 3")).map(drop))?;
+    let made = json!({ "seconds": asked.elapsed().as_secs_f64() });
     settle();
+    // The first fetch of each partition and the first checkpoint are no rest.
+    std::thread::sleep(REST);
     let at_rest = at_rest(&nodes)?;
 
     let controller = controller(bench, &nodes[0])?;

@@ -335,8 +335,12 @@ fn machine(results: &[CellResult]) -> String {
         "Congestion control on loopback, as the kernel told kblast: {}.",
         algorithms.into_iter().collect::<Vec<_>>().join(", ")
     );
-    let loads: Vec<String> =
-        results.iter().map(|result| format!("{} {}", result.cell, result.machine.load_average)).collect();
+    let loads: Vec<String> = results
+        .iter()
+        .map(|result| {
+            format!("{} {} (Linux {})", result.cell, result.machine.load_average, result.machine.kernel)
+        })
+        .collect();
     let _ = writeln!(text, "Load averages when the cells began: {}.", loads.join("; "));
     let disturbed: usize = results.iter().map(CellResult::disturbed).sum();
     let pairs: usize = results.iter().map(CellResult::pair_count).sum();
@@ -395,6 +399,7 @@ const METHODS: &str = "\n## Method\n\n\
   page that an earlier run gave back. Where the host takes idle pages too, a written gigabyte still costs each broker up to 1 CPU-s\n\
   more, which draws produce's ratios towards one.\n\
 * Kafka is warm before anything counts: 12 M records of 100 B, 2 M of 1 KiB, 4 GB fetched, then a rehearsal of every load.\n\
+  Its three nodes of W11 are loaded until their compilers rest, for five minutes at most. W12 is the exception, and says so.\n\
 * The load is [kblast](../../bench), the same program and options for both: requests encoded once, fetched records dropped by the kernel.\n\
   Fetches are sessionless, of one partition each. Batches carry no producer id.\n\
 * A window has 10 s or 4 GB, whichever ends first, after 1.5 s that do not count; a new topic for each. Order A B B A; a pair counts\n\
