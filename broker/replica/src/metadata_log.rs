@@ -204,6 +204,21 @@ impl MetadataLog {
         self.raft.quorum_mut().admit(member, as_voter)
     }
 
+    /// As leader: a node that has a log hears from nobody. It is taken in again if it was forgotten, or put out by the late
+    /// request of a process that never caught up. An empty disk may take the place of a lost one; the lost one, found again,
+    /// may not take it back: `Err` is the member that has its place.
+    pub fn take_back(&mut self, member: Member) -> Result<(), Member> {
+        let is_joining = self.members().joining.contains(&member.node_id);
+        match self.members().get(member.node_id) {
+            Some(known) if !known.is_same(&member) && !is_joining => return Err(known.clone()),
+            // A wish would take the place of what else is wished for this node.
+            Some(known) if *known == member => {}
+            // It asks again as long as it hears from nobody.
+            _ => drop(self.admit(member, is_joining)),
+        }
+        Ok(())
+    }
+
     /// As leader: takes a member's vote and leaves it the log.
     pub fn demote(&mut self, node_id: NodeId) -> Result<(), ChangeError> {
         self.raft.quorum_mut().demote(node_id)

@@ -49,7 +49,8 @@ pub(super) fn register(
     let has_others = metadata.route.peers.is_some();
     // Not the runtime's own way to wait: a broker on its own is started without one, and needs no timer.
     block_on(join(&registration, me, &metadata))?;
-    let task = has_others.then(|| tokio::spawn(beat(registration, metadata.clone(), partitions, interval)));
+    let task = has_others
+        .then(|| tokio::spawn(beat(registration, me.clone(), metadata.clone(), partitions, interval)));
     Ok(Heartbeat { metadata, task })
 }
 
@@ -125,6 +126,7 @@ async fn send(metadata: &MetadataHandle, wish: Wish) -> Result<bool, ProposeErro
 
 async fn beat(
     registration: Registration,
+    me: Member,
     metadata: MetadataHandle,
     partitions: Arc<Registry>,
     interval: Duration,
@@ -157,7 +159,11 @@ async fn beat(
                     warn!("not registered: {error}");
                 }
             }
-            Err(error) => warn!("a heartbeat was not answered: {error}"),
+            Err(error) => {
+                let is_left_alone = metadata.active_controller().is_none();
+                let refusal = if is_left_alone { metadata.route.refusal(&me).await } else { None };
+                warn!("a heartbeat was not answered: {}", refusal.unwrap_or_else(|| error.to_string()));
+            }
         }
     }
 }

@@ -32,15 +32,14 @@ fn admit(log: &mut MetadataLog, member: Member, as_voter: bool) -> QuorumAnswer 
     if is_so { QuorumAnswer::Done } else { begun(log.admit(member, as_voter)) }
 }
 
-/// An empty disk may take the place of a lost one; the lost one, found again, may not take it back.
 fn take_back(log: &mut MetadataLog, member: Member) -> QuorumAnswer {
-    match log.members().get(member.node_id) {
-        Some(known) if !known.is_same(&member) => QuorumAnswer::Refused(format!(
+    match log.take_back(member) {
+        Ok(()) => QuorumAnswer::Begun,
+        Err(known) => QuorumAnswer::Refused(format!(
             "this data directory is stale: node {} has run on directory {} since; start it on that one, or on an empty \
              one that the other brokers fill",
             known.node_id, known.directory_id
         )),
-        _ => admit(log, member, false),
     }
 }
 

@@ -148,6 +148,11 @@ fn whole_nodes_keep_every_invariant_of_the_models_in_any_trouble() {
 }
 
 #[test]
+fn a_node_that_a_late_request_of_its_lost_disk_has_put_out_comes_back() {
+    healthy(cluster, 1_798_168_224).expect("a seed that once failed");
+}
+
+#[test]
 fn a_cluster_in_trouble_still_answers_and_its_leaders_change() {
     let lives: Vec<_> = (0..20).map(|seed| healthy(cluster, seed).expect("a healthy cluster")).collect();
     let sum = |of: fn(&Lived) -> u64| lives.iter().map(of).sum::<u64>();

@@ -20,6 +20,7 @@ pub enum Event {
     /// For the active controller.
     Ask(Request),
     Admit(Member),
+    Return(Member),
     /// The others have noticed that this node's process is gone.
     Gone(usize),
     Fetch {

@@ -19,6 +19,8 @@ use super::replica::Replica;
 use super::{INDEX, NODES, TOPIC_ID};
 
 const SESSION_TIMEOUT_MS: i64 = 1_000;
+/// Without a controller for so long, it asks whether it was forgotten.
+const RETURNS_AFTER_TICKS: u32 = 100;
 
 /// Ends the process.
 pub type Fatal = Box<dyn std::error::Error>;
@@ -33,6 +35,8 @@ pub struct Process {
     published: u64,
     /// The last term in which it was the active controller.
     reign: u64,
+    /// Since it knew a controller.
+    unheard_ticks: u32,
     pub replica: Option<Replica>,
     pub wants_shutdown: bool,
 }
@@ -70,6 +74,7 @@ impl Process {
             broker_epoch: None,
             published: 0,
             reign: 0,
+            unheard_ticks: 0,
             replica: None,
             wants_shutdown: false,
         })
@@ -82,6 +87,7 @@ impl Process {
             Event::Quorum(message) => drop(self.log.step(message)),
             Event::Ask(request) => self.decide(now_ms, request),
             Event::Admit(member) => drop(self.log.admit(member, true)),
+            Event::Return(member) => drop(self.log.take_back(member)),
             Event::Gone(at) => self.bury(now_ms, BrokerId(at as i32)),
             event => return self.tell_replica(event, machine, network),
         }
@@ -117,7 +123,14 @@ impl Process {
         if !self.log.members().voters.contains(&machine.member) {
             (0..NODES).for_each(|to| network.send(machine.at, to, Event::Admit(machine.member.clone())));
         }
-        let Some(controller) = self.log.leader() else { return Ok(()) };
+        let Some(controller) = self.log.leader() else {
+            self.unheard_ticks += 1;
+            if self.unheard_ticks > RETURNS_AFTER_TICKS {
+                (0..NODES).for_each(|to| network.send(machine.at, to, Event::Return(machine.member.clone())));
+            }
+            return Ok(());
+        };
+        self.unheard_ticks = 0;
         let proposal = self.replica.as_ref().and_then(Replica::request);
         for request in [self.sign_of_life(machine)].into_iter().chain(proposal) {
             network.send(machine.at, controller as usize, Event::Ask(request));
