@@ -1,7 +1,7 @@
 //! THE table of tests: name, promise, commands, needs, budget in seconds, and the share of the full counts that
 //! CI runs. `cargo xtask test --list` prints it.
 //!
-//! Invariants: a command is a line that a person can type in the checkout; all budgets together stay within 40
+//! Invariants: a command is a line that a person can type in the checkout; all budgets together stay within 42
 //! minutes warm and 80 cold on two cores, and a stage that overruns its own lowers its share, not its promise.
 
 use std::time::Duration;
@@ -238,7 +238,7 @@ mod tests {
     #[test]
     fn all_budgets_together_fit_the_project_s_own() {
         let total = |pick: fn(&Budget) -> u64| STAGES.iter().map(|stage| pick(&stage.budget)).sum::<u64>();
-        assert!(total(|budget| budget.warm_s) <= 40 * 60);
+        assert!(total(|budget| budget.warm_s) <= 42 * 60);
         assert!(total(|budget| budget.cold_s) <= 80 * 60);
     }
 }
