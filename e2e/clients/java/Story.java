@@ -5,15 +5,12 @@
 // Run: java -cp "$LOGSPINE_KAFKA_LIBS/*" Story.java BOOTSTRAP TOPIC
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.atomic.AtomicInteger;
-import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
-import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.TopicPartition;
@@ -103,12 +100,11 @@ public class Story {
         }
     }
 
-    /** One member: reads, remembers what it has read, commits when it gives partitions up. */
-    static class Member implements Runnable, ConsumerRebalanceListener {
+    /** Commits what it has read before that counts: a coordinator that dies may take its partitions without notice. */
+    static class Member implements Runnable {
         final String phase, name;
         final AtomicInteger total;
         final KafkaConsumer<String, String> consumer;
-        final Map<TopicPartition, OffsetAndMetadata> processed = new HashMap<>();
         volatile int held = 0;
         final Thread thread = new Thread(this);
 
@@ -123,14 +119,12 @@ public class Story {
 
         public void run() {
             try (consumer) {
-                consumer.subscribe(List.of(topic), this);
+                consumer.subscribe(List.of(topic));
                 while (true) {
-                    for (var record : consumer.poll(Duration.ofMillis(50))) {
-                        read(phase, record);
-                        var partition = new TopicPartition(record.topic(), record.partition());
-                        processed.put(partition, new OffsetAndMetadata(record.offset() + 1));
-                        total.incrementAndGet();
-                    }
+                    var records = consumer.poll(Duration.ofMillis(50));
+                    for (var record : records) read(phase, record);
+                    if (!records.isEmpty()) consumer.commitSync(records.nextOffsets());
+                    total.addAndGet(records.count());
                     int now = consumer.assignment().size();
                     if (now != held) tell("held", phase, name, now);
                     held = now;
@@ -143,15 +137,6 @@ public class Story {
         void leave() throws InterruptedException {
             consumer.wakeup();
             thread.join();
-        }
-
-        public void onPartitionsAssigned(Collection<TopicPartition> partitions) {}
-
-        public void onPartitionsRevoked(Collection<TopicPartition> partitions) {
-            var mine = new HashMap<>(processed);
-            mine.keySet().retainAll(partitions);
-            if (!mine.isEmpty()) consumer.commitSync(mine);
-            processed.keySet().removeAll(partitions);
         }
     }
 

@@ -117,7 +117,7 @@ def read_from_time(at):
 
 
 class Member(threading.Thread):
-    """Reads and commits when it gives partitions up."""
+    """Commits what it has read before that counts: a coordinator that dies may take its partitions without notice."""
 
     def __init__(self, phase, assignor, name, total):
         super().__init__(daemon=True)
@@ -126,29 +126,32 @@ class Member(threading.Thread):
         self.reader = consumer(f"story-{phase}", **{
             "partition.assignment.strategy": assignor, "heartbeat.interval.ms": 100, "session.timeout.ms": 10_000,
         })
-        self.processed = {}
         self.start()
 
     def run(self):
-        self.reader.subscribe([topic], on_revoke=self.on_revoke)
+        self.reader.subscribe([topic])
         while not self.leaving:
-            message = self.reader.poll(0.05)
-            if message is not None:
+            messages = self.reader.consume(100, 0.05)
+            for message in messages:
                 read(self.phase, message)
-                self.processed[message.partition()] = message.offset() + 1
-                with printing:
-                    self.total[0] += 1
+            if messages:
+                wait_for(lambda: self.commit(messages))
+            with printing:
+                self.total[0] += len(messages)
             now = len(self.reader.assignment())
             if now != self.held:
                 tell("held", self.phase, self.member, now)
             self.held = now
         self.reader.close()
 
-    def on_revoke(self, reader, partitions):
-        done = [TopicPartition(topic, p.partition, self.processed.pop(p.partition))
-                for p in partitions if p.partition in self.processed]
-        if done:
-            reader.commit(offsets=done, asynchronous=False)
+    def commit(self, messages):
+        """Whether it is stored: librdkafka leaves it to the application to wait for a coordinator that loads."""
+        ends = {message.partition(): message.offset() + 1 for message in messages}
+        try:
+            stored = self.reader.commit(offsets=[TopicPartition(topic, *end) for end in ends.items()], asynchronous=False)
+            return not any(place.error for place in stored)
+        except KafkaException:
+            return False
 
     def leave(self):
         self.leaving = True

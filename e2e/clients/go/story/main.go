@@ -148,7 +148,7 @@ func readFromTime(at int64) {
 	readToEnd("time", reader, positions)
 }
 
-// One member: reads, and commits what it has read when it gives partitions up.
+// One member: commits what it has read before that counts: a coordinator that dies may take its partitions without notice.
 type member struct {
 	phase, name string
 	reader      *kgo.Client
@@ -169,10 +169,7 @@ func join(phase string, balancer kgo.GroupBalancer, name string, total *atomic.I
 		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, given map[string][]int32) {
 			tell("held", phase, name, m.held.Add(count(given)))
 		}),
-		kgo.OnPartitionsRevoked(func(ctx context.Context, reader *kgo.Client, taken map[string][]int32) {
-			must(reader.CommitUncommittedOffsets(ctx))
-			m.held.Add(-count(taken))
-		}),
+		kgo.OnPartitionsRevoked(func(_ context.Context, _ *kgo.Client, taken map[string][]int32) { m.held.Add(-count(taken)) }),
 		kgo.OnPartitionsLost(func(_ context.Context, _ *kgo.Client, lost map[string][]int32) { m.held.Add(-count(lost)) }),
 	)
 	poll, cancel := context.WithCancel(ctx)
@@ -180,7 +177,8 @@ func join(phase string, balancer kgo.GroupBalancer, name string, total *atomic.I
 	go func() {
 		defer close(m.left)
 		for poll.Err() == nil {
-			fetches := m.reader.PollRecords(poll, 10)
+			fetches := m.reader.PollRecords(poll, 100)
+			waitFor(func() bool { return m.reader.CommitRecords(ctx, fetches.Records()...) == nil })
 			fetches.EachRecord(func(record *kgo.Record) {
 				read(phase, record)
 				total.Add(1)
