@@ -11,8 +11,9 @@ use logspine_e2e::kube::three::{NAMESPACE, NODE_PORT};
 use logspine_e2e::kube::under_load::UnderLoad;
 use logspine_e2e::kube::{Brokers, Kubernetes, Story, operator};
 
-/// A single broker restarts once before others can join it.
-const TO_THREE_MAX: Duration = Duration::from_secs(20);
+/// A single broker restarts once before others can join it: a new pod, its endpoint, and a client whose attempts to connect
+/// back off meanwhile. Seen were 5 s, and 18 s on a busy machine.
+const TO_THREE_MAX: Duration = Duration::from_secs(40);
 const TO_FOUR_MAX: Duration = Duration::from_secs(2);
 
 #[test]
