@@ -26,10 +26,7 @@ pub fn all(results: &[CellResult]) -> Vec<(&'static str, String)> {
             "fanout",
             growth(results, "W7", "Fan-out: broker CPU per gigabyte moved", "consumers of one partition"),
         ),
-        (
-            "partitions",
-            growth(results, "W12", "Many partitions: broker CPU per gigabyte at 20 MB/s", "partitions"),
-        ),
+        ("partitions", growth(results, "W12", "Many partitions at 20 MB/s; Kafka is not warm", "partitions")),
     ]
 }
 
