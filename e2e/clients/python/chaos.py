@@ -19,6 +19,7 @@ SETTINGS = {"bootstrap.servers": bootstrap, "debug": "broker,topic,eos"}
 CHUNK, CHUNK_S = 100, 0.1
 # Longer than its own time-out of a request.
 STUCK_S = 70
+CLOSES_S = 10
 now = time.monotonic_ns
 printing = threading.Lock()
 stop, over = threading.Event(), threading.Event()
@@ -104,8 +105,8 @@ class Reader:
 
 
 class ReaderOfAll(Reader):
-    """librdkafka may stop fetching for good when brokers come and go. Then another consumer goes on where it stood, as in an
-    application that is restarted, and that is counted."""
+    """librdkafka's main thread may hang for good when it drops a broker for which an OffsetForLeaderEpoch waits. Then another
+    consumer goes on where it stood, as in an application that is restarted, and that is counted."""
 
     def __init__(self):
         super().__init__("librdkafka", {"group.id": "unused"})
@@ -127,10 +128,11 @@ class ReaderOfAll(Reader):
 
 
 class Member(Reader):
-    """Commits what it was given before it asks for more."""
+    """Commits what it was given before it asks for more. If its library hangs, the other member is given its partitions."""
 
     def __init__(self, name):
         super().__init__(name, {"group.id": "librdkafka-group"})
+        self.committing = 0, {}
         self.consumer.subscribe([topic], on_assign=self.given, on_revoke=lambda *_: self.done(self.flush()))
 
     def given(self, _, given):
@@ -142,14 +144,17 @@ class Member(Reader):
     def done(self, positions):
         if not positions:
             return
-        began, outcome = now(), "done"
+        self.committing, outcome = (now(), positions), "done"
         try:
             offsets = [TopicPartition(topic, partition, offset) for partition, offset in positions.items()]
             failed = [place.error for place in self.consumer.commit(offsets=offsets, asynchronous=False) if place.error]
             outcome = failed[0].name() if failed else outcome
         except KafkaException as error:
             outcome = error.args[0].name()
-        ended = now()
+        self.tell_commit(outcome)
+
+    def tell_commit(self, outcome):
+        (began, positions), self.committing, ended = self.committing, (0, {}), now()
         for partition, offset in positions.items():
             tell("commit", self.name, partition, began, ended, outcome, offset)
 
@@ -171,7 +176,11 @@ for _ in sys.stdin:
     stop.set()
 over.set()
 for thread in running:
-    thread.join()
+    thread.join(CLOSES_S)
+    if thread.is_alive():
+        tell("error", "librdkafka", "stuck")
+for member in members:
+    member.tell_commit("UNANSWERED")
 tell("end")
 sys.stdout.flush()
 os._exit(0)
